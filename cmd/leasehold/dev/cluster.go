@@ -68,7 +68,7 @@ Flags after -- are passed to each node. See "leasehold serve --help".`,
 	flags.IntVar(&layout.BasePort, "base-port", 7443, "first port P: the nodes' API ports start at P and their peer ports at P+100; the load balancer uses P+50")
 	flags.IntVar(&layout.Nodes, "nodes", 3, "number of nodes")
 	flags.BoolVar(&layout.Kubernetes, "kubernetes", false, "let a local kube-apiserver use the cluster as its etcd for Leases or as an aggregated API. The nodes' etcd ports start at --base-port+200, and their load balancer uses --base-port+199. Writes "+apiServerFlagsFile+" and "+aggregatedFile+" to --dir")
-	flags.BoolVar(&force, "force", false, "overwrite files in --dir that dev did not write, such as kubeconfig and tokens.csv")
+	flags.BoolVar(&force, "force", false, "overwrite files in --dir, such as kubeconfig and tokens.csv, even if this command did not create them")
 	command.AddCommand(devRestartCommand())
 	return command
 }
@@ -102,7 +102,7 @@ func runDev(ctx context.Context, out io.Writer, layout Layout, force bool, extra
 	}
 	unlock, err := lockDir(layout.Path("lock"))
 	if errors.Is(err, syscall.EWOULDBLOCK) {
-		return fmt.Errorf("%s is in use by another leasehold dev: stop it, or choose another --dir and --base-port", layout.Dir)
+		return fmt.Errorf("%s is in use by another `leasehold dev`: stop it, or choose another --dir and --base-port", layout.Dir)
 	}
 	if err != nil {
 		return fmt.Errorf("failed to lock %s: %w", layout.Dir, err)

@@ -158,7 +158,7 @@ running, until it has started.`,
 func askRestart(cmd *cobra.Command, dir, k string) error {
 	data, err := os.ReadFile(filepath.Join(dir, "control"))
 	if err != nil {
-		return fmt.Errorf("no development cluster is running in %s (start one with leasehold dev, or set --dir): %w", dir, err)
+		return fmt.Errorf("no development cluster is running in %s (start one with `leasehold dev`, or set --dir): %w", dir, err)
 	}
 	var c control
 	if err := json.Unmarshal(data, &c); err != nil {

@@ -19,7 +19,7 @@ func (l Layout) checkFiles(force bool) error {
 		case kind == filekind.Directory, kind == filekind.Special:
 			foreign = append(foreign, fmt.Errorf("%s is %s: move or delete it", path, kind))
 		case kind != filekind.None && !force && !regexp.MustCompile(written).Match(head):
-			foreign = append(foreign, fmt.Errorf("%s is %s, not written by leasehold dev: use --force to replace it", path, kind))
+			foreign = append(foreign, fmt.Errorf("%s is %s, not written by `leasehold dev`: use --force to replace it", path, kind))
 		}
 	}
 	const pid = `^[\d\x00]+\n?$`                            // a power loss may leave zeros

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/site"
 )
 
-const dirUsage = "directory that leasehold init created"
+const dirUsage = "directory that \"leasehold init\" created"
 
 // ConfigCommand returns the command config, with the subcommands that run where init ran. check validates a configuration file of serve.
 func ConfigCommand(check func(settingsFile string, warnings io.Writer) error) *cobra.Command {
@@ -82,10 +82,10 @@ change. In both cases the command fails, and is safe to rerun. On a terminal, it
 	flags.BoolVar(&d.DryRun, "dry-run", false, "change no host; exit with 0 if nothing would change, 3 if something would, and 4 if anyone would lose a permission")
 	flags.BoolVar(&d.Yes, "yes", false, "do not ask for confirmation if the change removes a permission")
 	flags.StringArrayVar(&d.Unrevoke, "unrevoke", nil, "allow undoing the revocation of this user, node ID or certificate fingerprint")
-	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host; checking the change on a host times out after 3 times this value, and installing it after 12 times")
+	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host; the check of a host may take 3 times as long, and the installation 12 times")
 	flags.StringVar(&d.Only, "only", "", `set to "certificates" to install only the nodes' renewed certificates; a host that rejects them does not block the other hosts`)
-	flags.StringVar(&d.Remove, "remove", "", "ID of a node to remove from the cluster; it must be marked as retired in cluster.yaml (used by the scripts that leasehold init writes)")
-	flags.StringArrayVar(&d.Add, "add", nil, "ID of a new node to install and start after the other nodes are updated (used by the scripts that leasehold init writes)")
+	flags.StringVar(&d.Remove, "remove", "", "ID of a node to remove from the cluster; cluster.yaml must mark it as retired (used by the scripts that \"leasehold init\" writes)")
+	flags.StringArrayVar(&d.Add, "add", nil, "ID of a new node to install and start after the other nodes are updated (used by the scripts that \"leasehold init\" writes)")
 	return command
 }
 
@@ -93,8 +93,8 @@ func configAdoptCommand(check bundle.Checker) *cobra.Command {
 	i := site.Adoption{Dir: site.Dir{Check: check}}
 	command := &cobra.Command{
 		Use:   "adopt [EXPORT]...",
-		Short: "Import configuration edits that were made on the hosts",
-		Long: `Copy the settings, RBAC files, tokens and OIDC configuration that were edited on the hosts to --dir. Do this after any edit on a host,
+		Short: "Import edits made on the hosts into the pki directory",
+		Long: `Update --dir with the settings, RBAC files, tokens and OIDC configuration that were edited on the hosts. Do this after any edit on a host,
 and once for a cluster that was created with v0.4.0 or earlier.
 
 Without arguments, the command only saves its steps as deliver.sh in --dir. The next "leasehold config deliver" then exports the files of
@@ -129,6 +129,6 @@ example because the host was reinstalled, use "leasehold init --join HOST --repl
 		RunE: runE(&i, func(cmd *cobra.Command, args []string) error { return site.Rebundle(cmd.Context(), &i, args[0], join) }),
 	}
 	command.Flags().StringVar(&i.Place.Dir, "dir", "pki", dirUsage)
-	command.Flags().BoolVar(&join, "join", false, "configure the node to join the running cluster instead of bootstrapping it; implied if leasehold init --join added the node")
+	command.Flags().BoolVar(&join, "join", false, "configure the node to join the running cluster instead of bootstrapping it; implied if \"leasehold init --join\" added the node")
 	return command
 }

@@ -48,7 +48,7 @@ rebuilds pki/ from the hosts, without the CA keys. Afterwards, replace the CAs w
 		RunE: runE(&i.Dir, func(cmd *cobra.Command, hosts []string) error { return i.Run(cmd.Context(), hosts) }),
 	}
 	flags := command.Flags()
-	setting.List(flags, &i.Balancers, "name", "NAME[:PORT] of a virtual IP or load balancer in front of the nodes (port 7493 if omitted). If repeated, kubeconfigs use the first. Not needed if each client runs its own leasehold proxy")
+	setting.List(flags, &i.Balancers, "name", "NAME[:PORT] of a virtual IP or load balancer in front of the nodes (port 7493 if omitted). If repeated, kubeconfigs use the first. Not needed if each client runs its own \"leasehold proxy\"")
 	flags.StringVar(&i.Kubeadm, "kubeadm", "", "prepare to migrate Leases from kubeadm's etcd; --kubeadm=DIR sets kubeadm's certificate directory")
 	flags.Lookup("kubeadm").NoOptDefVal = site.KubeadmPKI
 	flags.BoolVar(&i.NoPackage, "no-package", false, "configure the nodes to run in any directory, without the .deb or .rpm package, systemd or root")

@@ -33,7 +33,7 @@ func TestLocalProxyListensOnLoopbackAtThePortOfTheHostsProxies(t *testing.T) {
 func TestLocalProxyThatCannotWorkChangesNothing(t *testing.T) {
 	for says, c := range map[string]struct{ setup, flags string }{
 		"cannot be combined with --server":          {"init a", "--server https://a"},
-		"where you ran leasehold init":              {"pki init", ""},
+		"where you ran `leasehold init`":            {"pki init", ""},
 		"a node already uses the proxy's port 7493": {"init a:7493", ""},
 		"not permitted to sign 127.0.0.1":           {"init a --ca-cert own.crt --ca-key own.key", "--ca-cert own.crt --ca-key own.key"},
 	} {

@@ -59,7 +59,7 @@ To renew one node or change its names, use "leasehold pki node --force". To rene
 	}
 	registerAuthorities(&i.Place, command.Flags())
 	command.Flags().IntVar(&i.Place.Days, "days", ca.CertificateDays, "validity of the new certificates, in days; if not set, the previous validity is kept")
-	command.Flags().StringVar(&i.Kubeadm, "kubeadm", "", "kubeadm's certificate directory (default the directory that leasehold init used)")
+	command.Flags().StringVar(&i.Kubeadm, "kubeadm", "", "kubeadm's certificate directory (default the directory that \"leasehold init\" used)")
 	command.Flags().BoolVar(&clients, "clients", false, "renew the client certificates that are due, instead of the node certificates")
 	command.Flags().BoolVar(&dryRun, "dry-run", false, "with --clients, only list the certificates that are due for renewal")
 	command.Flags().BoolVar(&ifDue, "if-due", false, "for a daily job: renew the node and admin certificates only if they are due, and write the script renew.sh in --dir to install them")

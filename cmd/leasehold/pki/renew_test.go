@@ -50,7 +50,7 @@ func TestRenewReplacesEveryCertificateOfANodeAndNoConfiguration(t *testing.T) {
 func TestRenewWithAnotherCAChangesNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	_, err := program.Run(t, "pki", "renew")
-	assert.ErrorContains(t, err, "where you ran leasehold init")
+	assert.ErrorContains(t, err, "where you ran `leasehold init`")
 	run(t, "pki init --dir k/etcd")
 	run(t, "pki init --dir other/etcd")
 	run(t, "init a b c --kubeadm=k")

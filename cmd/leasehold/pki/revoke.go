@@ -28,7 +28,7 @@ To revoke the certificates of a node, use "leasehold init --remove" or "leasehol
 	flags := command.Flags()
 	flags.StringArrayVar(&r.Users, "user", nil, "name of a user whose certificates to revoke")
 	flags.BoolVar(&r.KeepNewest, "keep-newest", false, "with --user, keep the certificate that was issued last")
-	flags.BoolVar(&r.Force, "force", false, "revoke the certificates of --user even if --dir has no record of any")
+	flags.BoolVar(&r.Force, "force", false, "revoke --user by name, even if --dir records no certificate for that user")
 	registerAuthorities(&r.Place, flags)
 	return command
 }

@@ -113,7 +113,7 @@ The load balancer is configured only by flags. It does not read the LEASEHOLD_* 
 	flags.StringVar(&listen, "listen", "127.0.0.1:7493", "host:port to listen on for clients")
 	flags.StringVar(&nodes.path, "kubeconfig", "", "kubeconfig to read the backends and their CA from (the contexts named node-*). The file is reloaded when it changes, and its credentials are not used")
 	flags.StringVar(&nodes.context, "context", "", "context in --kubeconfig that selects the cluster (default the current context)")
-	flags.BoolVar(&idleChecks, "idle-checks", true, "run health checks even when no client is connected; if false, they pause about 10s after the last client disconnects, until the next one connects")
+	flags.BoolVar(&idleChecks, "idle-checks", true, "run health checks even when no client is connected; if false, the checks pause from about 10s after the last client disconnects until a client connects")
 	setting.List(flags, &config.Backends, "backends", "comma-separated host:port of each node's API (required without --kubeconfig)")
 	setting.List(flags, &config.ForwardPorts, "forward-port", "port on the nodes to forward connections to, such as the etcd port. Specify one port for all backends, or one per backend. Health checks still use the ports in --backends (default the ports in --backends)")
 	flags.StringVar(&caFile, "ca-file", "", "PEM file with the CA of the nodes' serving certificates (required without --kubeconfig)")

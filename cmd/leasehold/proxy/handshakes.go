@@ -134,7 +134,7 @@ func (s *backends) handshakeEnded(b *backend, succeeded bool) {
 	}
 	b.mu.Unlock()
 	if tell {
-		s.config.Logger.Warn("client TLS handshakes with this backend are failing, so other backends are preferred. The backend may be overloaded, or clients may be rejecting its certificate. Check it with leasehold status",
+		s.config.Logger.Warn("client TLS handshakes with this backend are failing, so other backends are preferred. The backend may be overloaded, or clients may be rejecting its certificate. Check the backend with `leasehold status`",
 			"backend", b.forward)
 	}
 }

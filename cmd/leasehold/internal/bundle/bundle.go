@@ -267,7 +267,7 @@ func Decode(data []byte) (*Bundle, error) {
 		}
 	}
 	if manifest == nil {
-		return nil, fmt.Errorf("not a node bundle: the archive has no %s; create one with leasehold config bundle", ManifestFile)
+		return nil, fmt.Errorf("not a node bundle: the archive has no %s; create one with `leasehold config bundle`", ManifestFile)
 	}
 	m, err := ParseManifest(manifest)
 	if err != nil {

@@ -89,7 +89,8 @@ func restoreCommand(snapshot *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use:   "restore FILE DATA-DIR ID INITIAL-CLUSTER",
 		Short: "Restore a backup into the first Pod's volume",
-		Long:  "Restore a backup like snapshot restore, overwriting an earlier restore if no node has started from it. If FILE is missing, list the files in its directory.",
+		Long:  `Restore a backup, as "leasehold snapshot restore" does. An earlier restore is overwritten unless a node has started from it.
+If FILE does not exist, the error lists the files in its directory.`,
 		Example: `  # Prepare the volume of a single node
   leasehold chart restore /backup/leases.backup /var/lib/leasehold n0 n0=n0:7543`,
 		Args: cobra.ExactArgs(4),

@@ -63,7 +63,7 @@ func (c *check) awaitRestore(ctx context.Context, limit time.Time) error {
 		default:
 			continue
 		}
-		return fmt.Errorf("%w, because the Job %s %s\nto restore again, check the Helm values restore.file and restore.volume, then run helm upgrade with restore.enabled=true",
+		return fmt.Errorf("%w, because the Job %s %s\nto restore again, check the Helm values restore.file and restore.volume, then run `helm upgrade` with restore.enabled=true",
 			errNotRestored, name, state)
 	}
 }

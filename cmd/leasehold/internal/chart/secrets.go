@@ -68,7 +68,7 @@ Outside a Pod, --kubeconfig is required. KUBECONFIG and ~/.kube/config are not u
 	flags.StringVar(&f.context, "context", "", "name of the kubeconfig context to use (default the current context)")
 	flags.StringVarP(&f.namespace, "namespace", "n", "", "existing namespace for the Secrets")
 	flags.StringVar(&f.prefix, "prefix", "leasehold", "prefix of the Secret names")
-	setting.List(flags, &f.ids, "id", "ID of each node, as in serve --id")
+	setting.List(flags, &f.ids, "id", `ID of each node, as in "leasehold serve --id"`)
 	setting.List(flags, &f.names, "name", "DNS name or IP address that clients use to reach the nodes; localhost is added if the CA's name constraints permit it")
 	flags.StringVar(&f.service, "service", "", "Service whose ClusterIP is added to the serving certificate, if the CA's name constraints permit it")
 	flags.StringArrayVar(&f.users, "user", nil, "user to create a client certificate for, as USER or USER=GROUP,GROUP")

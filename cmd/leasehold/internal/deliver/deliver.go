@@ -174,7 +174,7 @@ func (d *Delivery) result(ctx context.Context) error {
 		switch {
 		case h.installed:
 		case d.blocked == nil && d.removed && d.adds() && h.down && !d.Cluster.Responds(ctx, h.ID): // hosts are often lost together
-			fmt.Fprintf(d.Out, "NOT UPDATED: %s, which is down. If its host comes back, run leasehold config deliver again.\n", h.ID)
+			fmt.Fprintf(d.Out, "NOT UPDATED: %s, which is down. If its host comes back, run `leasehold config deliver` again.\n", h.ID)
 		default:
 			if missed = append(missed, h.ID); h.cause() != "" && !isTerminal(d.Out) { // cron mails only standard error
 				causes = append(causes, "\nNOT UPDATED: "+h.ID+": "+printable.Lines(h.cause()))

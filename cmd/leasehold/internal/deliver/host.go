@@ -157,9 +157,9 @@ func (h *Host) check(ctx context.Context, d *Delivery) {
 	case h.report == nil && strings.Contains(text, unknownFlag):
 		h.err = errors.New("the host's version of leasehold does not support --only; upgrade it")
 	case h.report == nil:
-		h.err = errors.New(cmp.Or(strings.TrimSpace(text), "leasehold config install --dry-run printed nothing on the host"))
+		h.err = errors.New(cmp.Or(strings.TrimSpace(text), "`leasehold config install --dry-run` printed nothing on the host"))
 	case !h.report.Created.IsZero() && !h.report.Created.Equal(h.Created):
-		h.report = &preview.Report{Problems: []string{"a concurrent leasehold config deliver replaced the bundle on the host; rerun this command"}}
+		h.report = &preview.Report{Problems: []string{"a concurrent `leasehold config deliver` replaced the bundle on the host; rerun this command"}}
 	default:
 		h.keeps = h.rejects() && !d.DryRun
 	}

@@ -58,7 +58,7 @@ Revoked certificates stay revoked even with --force, except those that --unrevok
 	}
 	flags := command.Flags()
 	flags.BoolVar(&dryRun, "dry-run", false, "only check the bundle and print the changes; exit with 0 if nothing would change, 3 if something would, and 4 if a user would lose a permission")
-	flags.StringVarP(&format, "output", "o", "", "with --dry-run, json prints the result as one line of JSON")
+	flags.StringVarP(&format, "output", "o", "", "with --dry-run, set to \"json\" to print the result as one line of JSON")
 	flags.BoolVar(&i.force, "force", false, "install the bundle even if the safety checks fail; locally edited files are backed up")
 	flags.StringVar(&i.only, "only", "", `part of the bundle to install, even if the host has local edits: "revocations" (newly revoked certificates) or "certificates" (the node's renewed certificates)`)
 	flags.StringArrayVar(&i.unrevoke, "unrevoke", nil, "allow undoing the revocation of this user, node ID or certificate fingerprint")
@@ -72,7 +72,7 @@ func ExportCommand() *cobra.Command {
 	at := place{home: bundle.HomeOf("", true)}
 	command := &cobra.Command{
 		Use:   "export [DIRECTORY]",
-		Short: "Print this host's configuration for config adopt to import",
+		Short: "Print this host's configuration as JSON",
 		Long: `Print the configuration of this host's node as JSON, including its keys and tokens. "leasehold config adopt" takes this output as its
 input. If the node runs without the leasehold package, specify the node's directory, such as leasehold-n1.`,
 		Example: `  # Export the files in /etc/leasehold and /etc/leasehold-proxy

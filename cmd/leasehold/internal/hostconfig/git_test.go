@@ -76,7 +76,7 @@ func TestShallowJobDeliversChangesButUndoesNoneThatWereNotPushed(t *testing.T) {
 
 		change("four")
 		out := s.sh(inJob("colleague", strings.Replace(commands, "pki; ", "pki; git -C pki remote set-url origin gone; exec 2>&1; ", 1)))
-		assert.Regexp(t, "(?s)git fetch --unshallow failed.*REJECTED", out)
+		assert.Regexp(t, "(?s)git fetch --unshallow` failed.*REJECTED", out)
 	}
 }
 
@@ -148,7 +148,7 @@ func TestCheckoutThatLacksTheInstalledCommitIsRejected(t *testing.T) {
 	s.add("colleague/config/rights/two.yaml", binding("two"))
 	s.commit("colleague", "two")
 	s.run("config bundle --dir colleague")
-	s.refuses("config install --root a a.bundle", "run git pull")
+	s.refuses("config install --root a a.bundle", "run `git pull`")
 	s.sh("git -C colleague pull --quiet --rebase")
 	s.deliver("config bundle --dir colleague")
 

@@ -49,7 +49,7 @@ func (i *installer) guardIdentity() error {
 		return nil
 	case installed != nil && !slices.Contains(i.next.History, installed.ID()):
 		return errors.New("the bundle has a different peer CA than this node. The bundle is for another cluster, " +
-			"or from a copy of the pki directory that predates a CA rotation. Create it from an up-to-date copy")
+			"or from a copy of the pki directory that predates a CA rotation. Create the bundle from an up-to-date copy")
 	}
 	return errors.New("the bundle has a different peer CA than this node, so it may be for another cluster; add --force if this host has missed a CA rotation")
 }
@@ -78,18 +78,18 @@ func (i *installer) guardAge() error {
 	case installed == nil:
 	case i.next.Created.Before(installed.Created):
 		return fmt.Errorf("the bundle is older than the installed one, which was created at %s\n"+
-			"run leasehold config deliver to install a new bundle. If that timestamp is wrong, add --force", installed.Created.Format(time.RFC3339))
+			"run `leasehold config deliver` to install a new bundle. If that timestamp is wrong, add --force", installed.Created.Format(time.RFC3339))
 	case i.next.Follows(installed), i.next.Adopted == i.host.State():
 	case i.next.Git == nil:
 		return errors.New("the installed bundle is from another copy of the pki directory, so your copy may be outdated. Do one of the following:\n" +
-			"  - use the other copy\n  - run leasehold config adopt to compare your copy with the hosts\n  - add --force to overwrite the other copy's changes")
+			"  - use the other copy\n  - run `leasehold config adopt` to compare your copy with the hosts\n  - add --force to overwrite the other copy's changes")
 	case installed.Git.Dirty:
 		return errors.New("the installed bundle has changes that were not committed to git\n" +
-			"  - to keep the changes, commit and push them from the checkout that made them, then run git pull in your checkout\n" +
-			"  - if they are already pushed, run leasehold config deliver again from the checkout that made them\n  - to discard them, run leasehold config adopt --prefer config")
+			"  - to keep the changes, commit and push them from the checkout that made them, then run `git pull` in your checkout\n" +
+			"  - if they are already pushed, run `leasehold config deliver` again from the checkout that made them\n  - to discard them, run `leasehold config adopt --prefer config`")
 	default:
 		return fmt.Errorf("the installed bundle is from a git commit, dated %s, that your checkout lacks\n"+
-			"  - to keep the commit, push it from the checkout that has it, then run git pull in your checkout\n  - if the commit was discarded, run leasehold config adopt --prefer config", installed.Git.Head.Format(time.RFC3339))
+			"  - to keep the commit, push it from the checkout that has it, then run `git pull` in your checkout\n  - if the commit was discarded, run `leasehold config adopt --prefer config`", installed.Git.Head.Format(time.RFC3339))
 	}
 	return nil
 }
@@ -107,7 +107,7 @@ func (i *installer) hasData(settings *bundle.Settings) bool {
 }
 
 func (i *installer) guardEdits() error {
-	const remedy = "run leasehold config adopt where you ran leasehold init. To discard the edits, add --force"
+	const remedy = "run `leasehold config adopt` where you ran `leasehold init`. To discard the edits, add --force"
 	inUse := slices.DeleteFunc(slices.Clone(i.edited), func(name string) bool {
 		_, exists := i.current[name]
 		_, used := i.host.Content[name]
@@ -140,8 +140,8 @@ func (i *installer) guardMembers(ctx context.Context) error {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("the bundle revokes %q, which is still a member of the cluster\nto remove that node, run leasehold cluster remove. To keep it:\n"+
-				"  1. in cluster.yaml, delete its line \"retired: true\" and the entry of any replacement node\n  2. run leasehold config deliver", status.Members[k].ID)
+			return fmt.Errorf("the bundle revokes %q, which is still a member of the cluster\nto remove that node, run `leasehold cluster remove`. To keep it:\n"+
+				"  1. in cluster.yaml, delete its line \"retired: true\" and the entry of any replacement node\n  2. run `leasehold config deliver`", status.Members[k].ID)
 		}
 	}
 }

@@ -109,7 +109,7 @@ func (i *installer) run(ctx context.Context, path string) error {
 	_, hasDropIn := i.next.Content[bundle.DropIn]
 	if (hasDropIn || slices.Contains(i.changed, bundle.DropIn)) && i.root == "" && durable.Exists("/run/systemd/system") {
 		if out, err := exec.CommandContext(ctx, "systemctl", "daemon-reload").CombinedOutput(); err != nil {
-			return fmt.Errorf("the bundle is installed, but systemctl daemon-reload failed: %w: %s", err, out)
+			return fmt.Errorf("the bundle is installed, but `systemctl daemon-reload` failed: %w: %s", err, out)
 		}
 	}
 	status, err := i.awaitReload(ctx)

@@ -45,7 +45,7 @@ func (i *installer) part(ctx context.Context) (bundle.Files, error) {
 	content := bundle.Files{}
 	if i.only == bundle.OnlyRevocations {
 		if i.invalid == nil && i.home.Relative(i.hostSettings().Value("revocation-file")) != bundle.RevokedFile {
-			return nil, fmt.Errorf("cannot install the revocations, because the revocation-file setting of node %s is not %s; run leasehold config adopt to import the node's settings", i.next.Node, i.home.Resolve(bundle.RevokedFile))
+			return nil, fmt.Errorf("cannot install the revocations, because the revocation-file setting of node %s is not %s; run `leasehold config adopt` to import the node's settings", i.next.Node, i.home.Resolve(bundle.RevokedFile))
 		}
 		if list, added := i.addedList(ctx); len(added) > 0 {
 			content[i.home.Name(bundle.RevokedFile)] = list
@@ -63,7 +63,7 @@ func (i *installer) part(ctx context.Context) (bundle.Files, error) {
 		}
 		if !bundle.Renews(i.next.Content[pair], i.current[pair]) {
 			return nil, fmt.Errorf("%s is not a renewal of the installed certificate: it is older, has a different CA, "+
-				"or lacks a DNS name or IP address\nto install it anyway, run leasehold config deliver without --only", pair)
+				"or lacks a DNS name or IP address\nto install it anyway, run `leasehold config deliver` without --only", pair)
 		}
 		content[name] = i.next.Content[name]
 	}

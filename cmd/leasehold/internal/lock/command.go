@@ -49,10 +49,10 @@ type options struct {
 const long = `Run a command while holding a Lease, so that only one host runs it at a time: a distributed lock for cron jobs and services.
 
 lock waits for the Lease, starts the command, and releases the Lease when the command and its child processes have exited. If it cannot
-renew the Lease, it terminates them before another host can acquire it. The command gets a fencing token in LEASE_TOKEN. To see where it
+renew the Lease, it terminates them before another host can take over. The command gets a fencing token in LEASE_TOKEN. To see where the command
 last ran and whether it succeeded, use "leasehold leases NAME".
 
-It works with Leasehold and with any Kubernetes cluster, and needs permission to get, watch, create and update the Lease. On Leasehold,
+lock works with Leasehold and with any Kubernetes cluster, and needs permission to get, watch, create and update the Lease. On Leasehold,
 "leasehold kubeconfig --user USER --lock NAME" creates a user with these permissions. A renewed kubeconfig is reloaded without a restart.
 
 The exit status is the command's, or 128 + the signal that terminated it, except for:

@@ -152,7 +152,7 @@ func (c *credentials) reload(use func([]kubeconfig.Context) error) (changed bool
 	if !slices.ContainsFunc(contexts, func(next kubeconfig.Context) bool {
 		return slices.ContainsFunc(c.contexts, func(current kubeconfig.Context) bool { return current.URL == next.URL })
 	}) {
-		return false, errors.New("the new kubeconfig lists none of the previous servers, so it may be for another cluster; restart leasehold lock to use the new kubeconfig")
+		return false, errors.New("the new kubeconfig lists none of the previous servers, so it may be for another cluster; restart `leasehold lock` to use the new kubeconfig")
 	}
 	if err := use(contexts); err != nil {
 		return false, err
@@ -195,7 +195,7 @@ func (c *credentials) expiry(now time.Time) string {
 	if cert == nil || !expiry.Soon(cert, now) {
 		return ""
 	}
-	return fmt.Sprintf("warning: the client certificate of user %q expires in %s, at %s; renew it (see leasehold kubeconfig --help)",
+	return fmt.Sprintf("warning: the client certificate of user %q expires in %s, at %s; renew it (see `leasehold kubeconfig --help`)",
 		cert.Subject.CommonName, duration.HumanDuration(cert.NotAfter.Sub(now)), cert.NotAfter.UTC().Format(time.RFC3339))
 }
 

@@ -167,7 +167,7 @@ func (w *wrapper) awaitInterruption(ctx context.Context) error {
 				return exit(128 + s.(syscall.Signal))
 			}
 		case <-w.guard.Done():
-			return errors.New("the command was not started, because a helper process of leasehold lock exited or was killed")
+			return errors.New("the command was not started, because a helper process of `leasehold lock` exited or was killed")
 		case <-ctx.Done():
 			return nil
 		}
@@ -239,7 +239,7 @@ func (w *wrapper) finish(outcome guard.Outcome, failure error) error {
 			list(outcome.Terminated), w.detachedHint(outcome.Helpers))
 	}
 	if result.LeaseLost {
-		w.warn("lost the Lease, and terminated the command: %v", cmp.Or(failure, errors.New("leasehold lock or its watchdog process (leasehold-lock-guard) was stopped or killed")))
+		w.warn("lost the Lease, and terminated the command: %v", cmp.Or(failure, errors.New("`leasehold lock` or its watchdog process (leasehold-lock-guard) was stopped or killed")))
 	}
 	return exit(result.ExitStatus)
 }

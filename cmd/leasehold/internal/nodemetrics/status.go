@@ -73,7 +73,7 @@ func lastContact(s *cluster.Status) float64 {
 func (g nodeGauge) desc() *prometheus.Desc { return prometheus.NewDesc(g.name, g.help, nil, nil) }
 
 func clusterInfo() *prometheus.Desc {
-	return prometheus.NewDesc("leasehold_cluster_info", "Always 1; the label is the ID of this node's cluster. Absent until the node knows it.", []string{"cluster_id"}, nil)
+	return prometheus.NewDesc("leasehold_cluster_info", "Always 1; the label is the ID of this node's cluster. Absent until the node knows that ID.", []string{"cluster_id"}, nil)
 }
 
 func formerServing() *prometheus.Desc {

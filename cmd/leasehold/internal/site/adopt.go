@@ -90,7 +90,7 @@ func (a *Adoption) adopt(paths []string) error {
 	}
 	if len(a.conflicts) > 0 {
 		return fmt.Errorf("nothing was changed, because of conflicts:\n  %s\nuse --prefer ID to keep the version on node ID, or --prefer %s to keep the version in %s\n"+
-			"run the following command with your choice, and then leasehold config deliver:\n  leasehold config adopt%s --prefer ID ./*%s",
+			"run the following command with your choice, and then run `leasehold config deliver`:\n  leasehold config adopt%s --prefer ID ./*%s",
 			printable.Lines(strings.Join(a.conflicts, "\n  ")), configDir, a.source(), a.dirFlag(), hostExport)
 	}
 	for _, e := range a.exports {
@@ -111,7 +111,7 @@ func decodeExport(path string) (*export, error) {
 	}
 	e := &export{}
 	if err := json.Unmarshal(data, &e.Host); err != nil || e.Node == "" {
-		return nil, errors.New("invalid export: expected the complete output of leasehold config export")
+		return nil, errors.New("invalid export: expected the complete output of `leasehold config export`")
 	}
 	if e.items, err = e.Home.Items(e.Content); err != nil {
 		return nil, err
@@ -184,8 +184,8 @@ func (a *Adoption) compare(e *export) error {
 func (a *Adoption) compareWithoutBase(e *export) error {
 	for id, at := range e.settings.Pairs("initial-cluster") {
 		if !a.cluster.knows(id) {
-			return fmt.Errorf("the settings of %s list the node %q at %q, which is missing from %s. To fix this:\n  1. add the missing node to that file with \"joined: true\"\n"+
-				"  2. mark any removed node there with \"retired: true\"\n  3. run leasehold pki node for the added node\n  4. run leasehold config adopt again", e.Node, id, at, siteFile)
+			return fmt.Errorf("the settings of %s list the node %q at %q, but that node is missing from %s. To fix this:\n  1. add the missing node to that file with \"joined: true\"\n"+
+				"  2. mark any removed node there with \"retired: true\"\n  3. run `leasehold pki node` for the added node\n  4. run `leasehold config adopt` again", e.Node, id, at, siteFile)
 		}
 	}
 	e.base = maps.Clone(e.host)

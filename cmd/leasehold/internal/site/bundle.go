@@ -182,7 +182,7 @@ func (d builder) defaults(node Node) (bundle.Files, error) {
 		}
 		data, err := d.Out.Read(d.kept(node, name))
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("%s does not exist; restore it from a backup, or create it with leasehold pki node --force", d.kept(node, name))
+			return nil, fmt.Errorf("%s does not exist; restore it from a backup, or create it with `leasehold pki node --force`", d.kept(node, name))
 		}
 		if err != nil {
 			return nil, err

@@ -237,7 +237,7 @@ func (c *clientUpdate) issue(record ca.Record) (cert, key []byte, err error) {
 // recreate writes a client's missing file with a new key, below the working directory and without replacing another file.
 func (c *clientUpdate) recreate(record ca.Record) error {
 	if c.by == nil {
-		c.note("warning: the missing file %s of user %q cannot be re-created without the CA's key; create a new file with leasehold kubeconfig --force", record.File, record.Name())
+		c.note("warning: the missing file %s of user %q cannot be re-created without the CA's key; create a new file with `leasehold kubeconfig --force`", record.File, record.Name())
 		return nil
 	}
 	cert, key, err := c.issue(record)
@@ -248,7 +248,7 @@ func (c *clientUpdate) recreate(record ca.Record) error {
 	if !filepath.IsLocal(path) || c.Out.Has(path) {
 		path = substitute(record)
 	}
-	c.note("re-created the missing %s of user %q as %s; if that user no longer needs access, run leasehold pki revoke --user", record.File, record.Name(), path)
+	c.note("re-created the missing %s of user %q as %s; if that user no longer needs access, revoke the user with `leasehold pki revoke --user NAME`", record.File, record.Name(), path)
 	if record.Server == "" {
 		c.putPair(path, cert, key)
 		return nil

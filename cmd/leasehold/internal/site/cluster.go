@@ -107,8 +107,8 @@ func ReadCluster(dir string) (*Cluster, error) {
 }
 
 func errNoSite(dir string) error {
-	return fmt.Errorf("%s does not exist: run this command where you ran leasehold init, or specify --dir\n"+
-		"  - if leasehold init did not create the cluster, manage its certificates with leasehold pki node\n  - if the directory is lost, see --adopt in leasehold init --help", filepath.Join(dir, siteFile))
+	return fmt.Errorf("%s does not exist: run this command where you ran `leasehold init`, or specify --dir\n"+
+		"  - if `leasehold init` did not create the cluster, manage its certificates with `leasehold pki node`\n  - if the directory is lost, see --adopt in `leasehold init --help`", filepath.Join(dir, siteFile))
 }
 
 func (s *Cluster) decode(data []byte) error {
@@ -160,11 +160,11 @@ func (s *Cluster) split(id, dir string) (node Node, others []Node, err error) {
 	i := slices.IndexFunc(s.Nodes, func(node Node) bool { return node.ID == id })
 	if i < 0 && s.knows(id) && fileset.Exists(previous) {
 		return node, nil, fmt.Errorf("node %q is already marked as retired (to be removed), but the last membership change has not finished\n"+
-			"  - to finish the change, run leasehold config deliver\n  - to undo it, delete members.sh in --dir and run: mv %s %s", id, printable.ShellWord(previous), printable.ShellWord(filepath.Join(dir, siteFile)))
+			"  - to finish the change, run `leasehold config deliver`\n  - to undo it, delete members.sh in --dir and run: mv %s %s", id, printable.ShellWord(previous), printable.ShellWord(filepath.Join(dir, siteFile)))
 	}
 	if i < 0 && s.knows(id) {
-		return node, nil, fmt.Errorf("node %q is already marked as retired in %s. Do one of the following, and then run leasehold config deliver:\n"+
-			"  - to remove the node, run leasehold cluster remove %[1]s --ignore-not-found\n  - to keep the node, delete its line \"retired: true\" and the entry of any replacement node from that file", id, filepath.Join(dir, siteFile))
+		return node, nil, fmt.Errorf("node %q is already marked as retired in %s. Do one of the following, and then run `leasehold config deliver`:\n"+
+			"  - to remove the node, run `leasehold cluster remove %[1]s --ignore-not-found`\n  - to keep the node, delete its line \"retired: true\" and the entry of any replacement node from that file", id, filepath.Join(dir, siteFile))
 	}
 	if i < 0 {
 		all := s.list(func(n Node) string { return fmt.Sprintf(" %s (%s)", n.ID, n.API) })

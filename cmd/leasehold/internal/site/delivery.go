@@ -24,7 +24,7 @@ func (p *plan) addUpdates(kind string, nodes []Node) error {
 	if p.adopted() {
 		return p.bundles().addBundles(kind, nodes...)
 	}
-	p.note("the settings are still only on the hosts, so leasehold config deliver will first import them into --dir. Each host needs the same version of leasehold as this machine")
+	p.note("the settings are still only on the hosts, so `leasehold config deliver` will first import them into --dir. Each host needs the same version of leasehold as this machine")
 	p.addAdoptionSteps(nodes, "")
 	return nil
 }
@@ -104,7 +104,7 @@ func (p *plan) keepUnfinished() {
 		if script, _ := p.Out.Read(path); memberFlag.Match(script) {
 			finish = p.deliverCommand()
 		}
-		p.note("warning: an earlier membership change by leasehold init has not finished\n  - if you have undone that change, delete %s\n  - otherwise, finish it with: %s", printable.ShellWord(path), finish)
+		p.note("warning: an earlier membership change by `leasehold init` has not finished\n  - if you have undone that change, delete %s\n  - otherwise, finish it with: %s", printable.ShellWord(path), finish)
 	}
 }
 

@@ -72,7 +72,7 @@ func (d *Dir) requireSource() error {
 		return errNoSite(d.Place.Dir)
 	}
 	if !d.adopted() {
-		return fmt.Errorf("%s does not exist, so the settings are still only on the hosts; run leasehold config adopt first to import them", d.source("serve.yaml"))
+		return fmt.Errorf("%s does not exist, so the settings are still only on the hosts; run `leasehold config adopt` first to import them", d.source("serve.yaml"))
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ func (d *Dir) readCheckout() *bundle.Git {
 	isShallow := func() bool { return git("rev-parse", "--is-shallow-repository") == "true\n" }
 	if isShallow() {
 		if git("fetch", "--unshallow"); isShallow() {
-			d.note("warning: git fetch --unshallow failed in %s, so the hosts may reject changes from this shallow clone; clone the repository without --depth", d.Place.Dir)
+			d.note("warning: `git fetch --unshallow` failed in %s, so the hosts may reject changes from this shallow clone; clone the repository without --depth", d.Place.Dir)
 		}
 	}
 	for line := range strings.Lines(git("log", "--no-show-signature", "--format=%ct %at %ae %s")) {
@@ -46,7 +46,7 @@ func (d *Dir) readCheckout() *bundle.Git {
 	}
 	const tokens = "tokens.csv"
 	if shared, err := d.sourceSettings(""); err == nil && !shared.Has("token-auth-file") && d.Out.Has(d.source(tokens)) && !slices.Contains(tracked, configDir+"/"+tokens) {
-		d.note(`warning: git does not track %s, so leasehold config deliver from another checkout would remove all static tokens. `+
+		d.note(`warning: git does not track %s, so "leasehold config deliver" from another checkout would remove all static tokens. `+
 			`To make such a delivery fail instead, add "token-auth-file: %s" to %s`, d.source(tokens), tokens, d.source(bundle.SettingsFile))
 	}
 	return history

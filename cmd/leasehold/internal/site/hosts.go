@@ -239,7 +239,7 @@ func (c *runningCluster) Check(ctx context.Context) error {
 	for _, member := range members {
 		if member.ID != c.Delivery.Remove && c.cluster.knows(member.ID) && c.cluster.node(member.ID) == nil {
 			return fmt.Errorf("node %s is marked as retired in %s but is still a member, so it gets no configuration updates or certificate revocations. Do one of the following:\n"+
-				"  - rerun leasehold config deliver, which removes one retired node per run\n  - remove the node with leasehold cluster remove\n  - to keep the node, undo the leasehold init --remove or --replace that retired it", member.ID, siteFile)
+				"  - rerun `leasehold config deliver`, which removes one retired node per run\n  - remove the node with `leasehold cluster remove`\n  - to keep the node, undo the `leasehold init` command (--remove or --replace) that retired it", member.ID, siteFile)
 		}
 	}
 	unfinished := c.memberScripts()

@@ -131,7 +131,7 @@ func (d *Dir) recordOf(path string, who ca.Person) (*ca.Record, error) {
 
 func serverContexts(servers []string) ([]kubeconfig.Server, error) {
 	if len(servers) == 0 {
-		return nil, errors.New("--server is required, unless you run this command where you ran leasehold init or specify its --dir")
+		return nil, errors.New("--server is required, unless you run this command where you ran `leasehold init` or specify its --dir")
 	}
 	contexts := []kubeconfig.Server{{Name: "cluster", URL: servers[0]}}
 	for i, server := range servers {

@@ -41,7 +41,7 @@ func (m *Membership) chooseNodes(hosts []string) (err error) {
 		m.Kubeadm = m.recallKubeadm(m.Kubeadm)
 	case m.cluster != nil || hasNodes(m.Place.Dir):
 		return fmt.Errorf("%s already belongs to a cluster, so nothing was changed\n  - use --join to add a node, or --replace to replace a node\n"+
-			"  - use leasehold pki bundle to re-create a lost HOST.tar\n  - use another directory for a second cluster", m.Place.Dir)
+			"  - use `leasehold pki bundle` to re-create a lost HOST.tar\n  - use another directory for a second cluster", m.Place.Dir)
 	default:
 		m.cluster = &Cluster{NoPackage: m.NoPackage}
 	}
@@ -71,7 +71,7 @@ func (m *Membership) chooseNodes(hosts []string) (err error) {
 		}
 		if len(others) == 0 && m.Kubeadm != "" {
 			return fmt.Errorf("--replace: cannot replace %s, the only node of a cluster that uses --kubeadm. Instead:\n  1. give the new host the name and address of the old host\n"+
-				"  2. run leasehold pki bundle %[1]s, and install the bundle on the new host\n  3. run leasehold snapshot restore there before you start the node", former.ID)
+				"  2. run `leasehold pki bundle %[1]s`, and install the bundle on the new host\n  3. run `leasehold snapshot restore` there before you start the node", former.ID)
 		}
 		m.former, m.members = &former, others
 		m.retireFormer()
@@ -99,7 +99,7 @@ func (m *Membership) addHost(text string) error {
 					member.API, member.ID, m.deliverCommand(), m.undoCommand(m.previousSite(), m.memberScripts()...))
 			}
 			return fmt.Errorf("%s is already node %s\n  - if the host was reinstalled or lost its data, use --replace %[2]s\n"+
-				"  - if only the node's configuration or HOST.tar is lost, see leasehold pki bundle --help", member.API, member.ID)
+				"  - if only the node's configuration or HOST.tar is lost, see `leasehold pki bundle --help`", member.API, member.ID)
 		}
 	}
 	if m.former != nil && m.former.API.sameHost(at) {

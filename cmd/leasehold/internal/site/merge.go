@@ -111,7 +111,7 @@ func (a *Adoption) adoptOwn(e *export, item string) (done bool, err error) {
 		a.Out.Put(a.kept(*e.node, name), data, 0o644)
 		a.note("adopted %s of %s as %s", strings.TrimPrefix(item, "../"), e.Node, a.kept(*e.node, name))
 	case isKey && (key == "id" || key == "revocation-file"), item == bundle.RevokedFile, item == proxyKubeconfig, strings.HasPrefix(item, "../"):
-		a.note("warning: %s is generated, so leasehold config deliver will overwrite the edit on node %s", strings.TrimPrefix(item, "../"), e.Node)
+		a.note("warning: %s is generated, so `leasehold config deliver` will overwrite the edit on node %s", strings.TrimPrefix(item, "../"), e.Node)
 	default:
 		return false, nil
 	}

@@ -40,7 +40,7 @@ func (m *Membership) addFirstSteps() {
 	m.plan.run("leasehold kubeconfig%s --user scheduler --lock scheduler", dir)
 	m.plan.comment("Run the job like this. If it runs on several hosts, create a user for each host, so that you can revoke each host's access separately.")
 	m.plan.comment("  leasehold lock scheduler --kubeconfig scheduler.kubeconfig -- COMMAND")
-	m.plan.comment("leasehold lock and leaselock.LoadConfig fail over by themselves. Any other client needs a proxy on its own machine.")
+	m.plan.comment("\"leasehold lock\" and leaselock.LoadConfig fail over by themselves. Any other client needs a proxy on its own machine.")
 	m.plan.comment("This creates the kubeconfig of such a client, and prints how to start its proxy:")
 	m.plan.comment("  leasehold kubeconfig%s --user app --lock app --local-proxy", dir)
 	m.plan.comment("To make leasehold and kubectl act as the administrator of this cluster in the current shell:")
@@ -61,7 +61,7 @@ func (m *Membership) addChangeSteps(added []Node) error {
 	if !m.adopted() {
 		kind = updateBundle // the adoption creates it
 		for _, node := range added {
-			m.note("warning: %s has only the default settings and permissions; leasehold config deliver installs %s instead", node.fileName(firstBundle), node.fileName(kind))
+			m.note("warning: %s has only the default settings and permissions; `leasehold config deliver` installs %s instead", node.fileName(firstBundle), node.fileName(kind))
 			m.plan.spent = append(m.plan.spent, node.fileName(firstBundle))
 		}
 	}
@@ -116,7 +116,7 @@ func (m *Membership) addRestoreSteps(node Node) error {
 	if !m.adopted() {
 		m.note("warning: %s has only the default settings and permissions", node.fileName(firstBundle))
 	}
-	m.note("note: if %s still works, you can migrate it without losing writes:\n  1. undo this command, as shown below\n  2. add the new host with leasehold init --join, without --replace\n  3. run leasehold init --remove %[1]s", m.former.ID)
+	m.note("note: if %s still works, you can migrate it without losing writes:\n  1. undo this command, as shown below\n  2. add the new host with `leasehold init --join`, without --replace\n  3. run `leasehold init --remove %[1]s`", m.former.ID)
 	m.note("to undo this while %s still has its data: %s", m.former.ID, m.undoCommand(saved))
 	m.plan.comment("%s was the only node, so these steps restore a backup, which you must provide as leases.backup. All writes since that backup are lost.", m.former.ID)
 	if !m.cluster.local(node) {

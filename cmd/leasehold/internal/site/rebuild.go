@@ -27,7 +27,7 @@ func (m *Membership) adoptHosts(hosts []string) error {
 	}
 	for _, name := range []string{siteFile, "ca.crt", "ca.key", "peer-ca.crt", "peer-ca.key"} {
 		if path := filepath.Join(m.Place.Dir, name); fileset.Exists(path) {
-			return fmt.Errorf("%s exists, so nothing was changed: --adopt needs a new directory\nif only the CA keys are lost, see leasehold pki rotate --help", path)
+			return fmt.Errorf("%s exists, so nothing was changed: --adopt needs a new directory\nif only the CA keys are lost, see `leasehold pki rotate --help`", path)
 		}
 	}
 	if err := m.chooseNodes(hosts); err != nil {
@@ -71,7 +71,7 @@ func (a *Adoption) rebuild(paths []string) (err error) {
 		at := slices.IndexFunc(paths, func(path string) bool { return filepath.Base(path) == node.fileName(hostExport) })
 		if at < 0 {
 			return fmt.Errorf("nothing was changed, because %s has not exported its settings\n"+
-				"run leasehold config deliver again. If that host is down, first rerun leasehold init --adopt without the host", node.API)
+				"run `leasehold config deliver` again. If that host is down, first rerun `leasehold init --adopt` without the host", node.API)
 		}
 		e, err := decodeExport(paths[at])
 		if err != nil {

@@ -67,7 +67,7 @@ func (d *Dir) records() ([]ca.Record, error) { return d.recordsWith(kubeconfigsH
 
 func (d *Dir) recordsWith(kubeconfigs []string) ([]ca.Record, error) {
 	if !fileset.Exists(d.Place.Dir) {
-		return nil, fmt.Errorf("%s does not exist; run this command where you ran leasehold init, or specify --dir", d.Place.Dir)
+		return nil, fmt.Errorf("%s does not exist; run this command where you ran `leasehold init`, or specify --dir", d.Place.Dir)
 	}
 	all := map[string]ca.Record{}
 	names, err := d.Out.List(d.Place.Dir)

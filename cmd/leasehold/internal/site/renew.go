@@ -90,7 +90,7 @@ func (r *Renewal) renewNode(node Node, clients, peers *ca.Authority) error {
 // renewPair replaces base.crt and base.key. The CA must be the same, or clients would reject the new certificate.
 func (r *Renewal) renewPair(base string, template x509.Certificate, by *ca.Authority) error {
 	if !r.Place.Signed(base, by) {
-		return fmt.Errorf("%s is missing or was not signed by %s\nrenew this node with leasehold pki node. If the node was removed from the cluster, run leasehold init --remove instead",
+		return fmt.Errorf("%s is missing or was not signed by %s\nrenew this node with `leasehold pki node`. If the node was removed from the cluster, run `leasehold init --remove` instead",
 			ca.KeyPairAt(base).Cert, by.Files.Cert)
 	}
 	if r.unattended {

@@ -72,7 +72,7 @@ func (r *Renewal) tellNext(out io.Writer) {
 // checkAuthority returns an error if a CA expires too soon to renew a certificate, and warns if the new one gets less validity.
 func (d *Dir) checkAuthority(by *ca.Authority, former *x509.Certificate) error {
 	ends := by.Cert.NotAfter
-	problem := fmt.Sprintf("the CA %s expires on %s; replace it with leasehold pki rotate", by.Files.Cert, ends.Format(time.DateOnly))
+	problem := fmt.Sprintf("the CA %s expires on %s; replace it with `leasehold pki rotate`", by.Files.Cert, ends.Format(time.DateOnly))
 	if time.Until(ends) < ca.Day || time.Now().After(dueAt(former)) && ends.Sub(former.NotAfter) < ca.Day {
 		return errors.New(problem)
 	}

@@ -34,7 +34,7 @@ func (r *Renewal) RunIfDue(ctx context.Context, out io.Writer) error {
 			}
 			cert := r.Place.Replaced(r.kept(node, name), io.Discard)
 			if cert == nil {
-				return fmt.Errorf("%s is missing or contains no certificate; restore it from a backup, or create it with leasehold pki node --force", r.kept(node, name))
+				return fmt.Errorf("%s is missing or contains no certificate; restore it from a backup, or create it with `leasehold pki node --force`", r.kept(node, name))
 			}
 			due = r.isDue(cert) || due
 			undelivered = undelivered || name == "server.crt" && r.servesOlder(ctx, node, cert)
@@ -74,7 +74,7 @@ func (r *Renewal) servesOlder(ctx context.Context, node Node, kept *x509.Certifi
 		return false
 	}
 	if !bytes.Equal(served.RawIssuer, kept.RawIssuer) {
-		r.note("warning: %s serves a certificate that is due for renewal, but is signed by a different CA than the node's certificate in --dir. If you are rotating the CAs, run leasehold config deliver", node.ID)
+		r.note("warning: %s serves a certificate that is due for renewal, but is signed by a different CA than the node's certificate in --dir. If you are rotating the CAs, run `leasehold config deliver`", node.ID)
 		return false
 	}
 	return kept.NotAfter.After(served.NotAfter)

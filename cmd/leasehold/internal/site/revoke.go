@@ -34,7 +34,7 @@ type Revocation struct {
 func (r *Revocation) Run(ctx context.Context, targets []string) (err error) {
 	switch {
 	case len(targets)+len(r.Users) == 0 || slices.Contains(r.Users, ""):
-		return errors.New("specify --user NAME, a fingerprint or a file; leasehold pki list shows the certificates")
+		return errors.New("specify --user NAME, a fingerprint or a file; `leasehold pki list` shows the certificates")
 	case r.KeepNewest && len(r.Users) == 0:
 		return errors.New("--keep-newest requires --user")
 	}
@@ -82,7 +82,7 @@ func (r *Revocation) revokeUser(user string) error {
 	own := slices.DeleteFunc(slices.Clone(r.known), func(c ca.Record) bool { return c.Kind() != revocation.User || c.Name() != user })
 	if len(own) == 0 && (!r.Force || r.KeepNewest) {
 		return fmt.Errorf("user %q has no recorded certificate, so nothing was changed\n"+
-			"check the name with leasehold pki list. If the certificate was issued by another tool, or by Leasehold v0.4.0 or earlier, add --force", user)
+			"check the name with `leasehold pki list`. If the certificate was issued by another tool, or by Leasehold v0.4.0 or earlier, add --force", user)
 	}
 	entries := []revocation.Entry{{Kind: revocation.User, Name: user, Before: time.Now().Add(-ca.Backdated).Truncate(time.Second)}}
 	if r.KeepNewest {
@@ -137,7 +137,7 @@ func (d *Dir) checkNodes(list *revocation.List) error {
 			data, _ := d.Out.Read(d.kept(node, name)) // building the bundle reports an error
 			if list.CheckPeer(ca.CertificatesIn(data)) != nil {
 				return fmt.Errorf("%s would be revoked, but node %s uses it\n"+
-					"remove the node with leasehold init --remove, or first replace the certificate with leasehold pki renew or leasehold pki rotate", d.kept(node, name), node.ID)
+					"remove the node with `leasehold init --remove`, or first replace the certificate with `leasehold pki renew` or `leasehold pki rotate`", d.kept(node, name), node.ID)
 			}
 		}
 	}
@@ -241,6 +241,6 @@ func List(d *Dir, out io.Writer) error {
 func TellStillValid(p *ca.Place, former *x509.Certificate, out io.Writer) {
 	_, list, _ := (&Dir{Place: *p}).revocations() // it only selects a message
 	if former != nil && time.Now().Before(former.NotAfter) && list.CheckClient([]*x509.Certificate{former}) == nil {
-		fmt.Fprintf(out, "the previous certificate stays valid until %s, unless you revoke it with leasehold pki revoke\n", former.NotAfter.Format(time.DateOnly))
+		fmt.Fprintf(out, "the previous certificate stays valid until %s, unless you revoke it with `leasehold pki revoke`\n", former.NotAfter.Format(time.DateOnly))
 	}
 }

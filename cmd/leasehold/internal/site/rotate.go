@@ -76,7 +76,7 @@ func (r *Rotation) Run(ctx context.Context, phase string) (err error) {
 	}
 	for _, node := range r.cluster.Nodes {
 		if err := r.awaitPreviousPhase(ctx, node); err != nil {
-			return fmt.Errorf("nothing was changed, because node %s %w\nrun leasehold config deliver to install the files of the previous rotation phase, or add --force to skip this check", node.ID, err)
+			return fmt.Errorf("nothing was changed, because node %s %w\nrun `leasehold config deliver` to install the files of the previous rotation phase, or add --force to skip this check", node.ID, err)
 		}
 		if err := r.rotateNode(node); err != nil {
 			return err
@@ -115,7 +115,7 @@ func (r *Rotation) rotateClients(ctx context.Context, unknown error) error {
 
 // deliverWithoutOldKey gives the administrator a certificate of the new CA. It replaces one that is in use only once the nodes trust that CA.
 func (r *Rotation) deliverWithoutOldKey() error {
-	r.note("the clients do not trust the new CA. Run leasehold config deliver, and then give each client a new kubeconfig: leasehold kubeconfig%s --user NAME --lock LEASE -n NAMESPACE --force", r.dirFlag())
+	r.note("the clients do not trust the new CA. Run `leasehold config deliver`, and then give each client a new kubeconfig: leasehold kubeconfig%s --user NAME --lock LEASE -n NAMESPACE --force", r.dirFlag())
 	if !r.Out.Has(adminFile) {
 		r.note("wrote %s, which has all permissions", adminFile)
 		if err := r.addAdmin(r.clients.next, r.retrust(nil, r.clients)); err != nil {
@@ -140,7 +140,7 @@ func (r *Rotation) checkOrder() error {
 	next := map[string]string{"": PhaseStart, PhaseStart: PhaseSwitch, PhaseSwitch: PhaseFinish}[last]
 	switch {
 	case r.phase != last && r.phase != next:
-		return fmt.Errorf("wrong rotation phase: the next phase is %q, so nothing was changed\nto install the files of the current phase again, run leasehold config deliver", next)
+		return fmt.Errorf("wrong rotation phase: the next phase is %q, so nothing was changed\nto install the files of the current phase again, run `leasehold config deliver`", next)
 	case last != "" && r.Place.CA.Cert+r.Place.PeerCA.Cert != "":
 		return errors.New("a CA rotation is in progress, and its new CAs cannot be changed; omit --ca-cert and --peer-ca-cert")
 	}
@@ -240,7 +240,7 @@ func (r *Rotation) rotateNode(node Node) error {
 		}
 		if r.phase == PhaseFinish {
 			for _, authority := range ca.CertificatesIn(ca.WithoutCAs(current, slices.Concat(ca.Encode(r.clients.old.All), ca.Encode(r.peers.old.All), ca.Encode(next.Trusted)))) {
-				r.note("warning: the nodes also stop trusting the CA %q. To keep trusting that CA, add its certificate to %s before you run leasehold config deliver", authority.Subject, r.source(name))
+				r.note("warning: the nodes also stop trusting the CA %q. To keep trusting that CA, add its certificate to %s before you run `leasehold config deliver`", authority.Subject, r.source(name))
 			}
 			current = nil
 		}
@@ -250,7 +250,7 @@ func (r *Rotation) rotateNode(node Node) error {
 		r.Out.Put(r.kept(node, "server-ca.crt"), r.retrust(current, r.clients), 0o644)
 	}
 	if r.Place.Signed(r.kept(node, "etcd/server"), r.clients.old) {
-		r.note("the client CA also signs the etcd port certificates, so kube-apiserver must trust the new CA\nadd the old and new CAs in %s to its --etcd-cafile before you deliver the files of leasehold pki rotate switch", filepath.Join(r.Place.Dir, "ca.crt"))
+		r.note("the client CA also signs the etcd port certificates, so kube-apiserver must trust the new CA\nadd the old and new CAs in %s to kube-apiserver's --etcd-cafile before you deliver the \"switch\" phase", filepath.Join(r.Place.Dir, "ca.crt"))
 	}
 	for _, pair := range []struct {
 		base     string

@@ -102,7 +102,7 @@ func (d builder) applySource(node Node, files bundle.Files) error {
 			return err
 		}
 		if !isRBAC && len(ca.WithoutCAs(data, d.removedCAs())) < len(ca.WithoutCAs(data, nil)) {
-			d.note("warning: the nodes still trust a CA that was rotated out, because %s contains it; remove the CA from that file and run leasehold config deliver", file)
+			d.note("warning: the nodes still trust a CA that was rotated out, because %s contains it; remove the CA from that file and run `leasehold config deliver`", file)
 		}
 		if target == env && bundle.MissesProxyFlags(data) {
 			d.note(`warning: %s does not set PROXY_FLAGS, so any flags in it are ignored; write PROXY_FLAGS="...", without export`, file)

@@ -63,7 +63,7 @@ func Rebundle(ctx context.Context, d *Dir, id string, join bool) error {
 	node.Joined = join || node.Joined
 	d.note("wrote %s, with the keys of node %s", node.fileName(firstBundle), node.ID)
 	if !d.adopted() {
-		d.note("warning: the bundle has only the default settings and permissions; to use the settings and permissions of the other hosts, run leasehold config adopt instead")
+		d.note("warning: the bundle has only the default settings and permissions; to use the settings and permissions of the other hosts, run `leasehold config adopt` instead")
 	}
 	starter{d, node.Joined, d.recallKubeadm("")}.addStartSteps(firstBundle, []Node{node})
 	return d.bundles().addBundles(firstBundle, node)
@@ -80,7 +80,7 @@ func checkNotOutdated(ctx context.Context, d *Dir, nodes []Node) (unknown, err e
 	by, _ := (&ca.Place{Dir: d.Place.Dir}).Clients() // without its key, there may be a kubeconfig
 	theirs, unknown := askRevocations(ctx, d, by)
 	if lacking := slices.DeleteFunc(theirs.Entries(), own.Covers); len(lacking) > 0 {
-		return nil, fmt.Errorf("nothing was changed, because %s lacks the revocation of %s, which the nodes have\nuse an up-to-date copy of that directory, or run leasehold config adopt to import the nodes' revocations", d.Place.Dir, lacking[0])
+		return nil, fmt.Errorf("nothing was changed, because %s lacks the revocation of %s, which the nodes have\nuse an up-to-date copy of that directory, or run `leasehold config adopt` to import the nodes' revocations", d.Place.Dir, lacking[0])
 	}
 	return unknown, nil
 }

@@ -63,7 +63,7 @@ func TestDevRefusesASecondOneOnItsDirectory(t *testing.T) {
 	c := startCluster(t)
 	out, err := exec.Command(leasehold, "dev", "--dir", c.dir, "--base-port", strconv.Itoa(devtest.Ports(t))).CombinedOutput()
 	require.Error(t, err)
-	assert.Contains(t, string(out), "in use by another leasehold dev")
+	assert.Contains(t, string(out), "in use by another `leasehold dev`")
 }
 
 func TestKilledNodeIsReportedAndComesBackByRestart(t *testing.T) {
