@@ -37,7 +37,7 @@ func (m *Machine) ApplyBatch(logs []*raft.Log) []any {
 	responses := make([]any, len(logs))
 	from := 0
 	for i, log := range logs {
-		if isMarkEntry(log) {
+		if isHashCheckEntry(log) {
 			m.applyAndPublish(logs[from:i+1], responses[from:])
 			m.mark.Store(newMark(log.Index, m.captureLocked()))
 			from = i + 1
@@ -253,7 +253,7 @@ func (b *batch) applyCompact(command *Command) {
 }
 
 // applyForm records the initial members of a new cluster and the IDs of their data directories. Only the first OpForm has an effect. A
-// later one is Accepted if it lists the same members, as a retry does, and is rejected with Exists otherwise.
+// later OpForm is Accepted if it lists the same members (a retry), and is rejected with Exists otherwise.
 func (b *batch) applyForm(command *Command) Outcome {
 	if len(b.next.incarnations) == 0 {
 		b.next.incarnations = make(map[string]string, len(command.Incarnations))

@@ -94,8 +94,8 @@ func newBlockReader(from io.Reader) (*blockReader, error) {
 	case !bytes.Equal(magic, snapshotMagic), level == 0:
 		return nil, fmt.Errorf("invalid header: got %q, expected %q followed by a nonzero format version: %w", magic, snapshotMagic, ErrSnapshot)
 	case level > LevelNewest:
-		return nil, fmt.Errorf("requires feature level %d, but this version supports up to %d: use a version at least as new as the one that wrote it: %w",
-			level, LevelNewest, ErrSnapshot)
+		return nil, fmt.Errorf("%w: the snapshot requires feature level (data format version) %d, but this binary supports up to %d; use a version at least as new as the one that wrote it",
+			ErrSnapshot, level, LevelNewest)
 	}
 	return &blockReader{in: from, level: level}, nil
 }

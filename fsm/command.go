@@ -13,13 +13,13 @@ const (
 	OpMove   Op = 4 // updates the state of a migration from or to etcd (see MoveCommand); rejected with Conflict if Expect is not met
 
 	OpOpenSession Op = 64 // opens Session for Node and ends every earlier session of Node
-	OpEndSession  Op = 65 // ends the sessions of Node, when Node is removed from the cluster
+	OpEndSession  Op = 65 // ends the sessions of Node; proposed when Node is removed from the cluster
 	OpCompact     Op = 66 // discards the history up to and including Revision, and may set HistoryBytes
 	OpReady       Op = 67 // no-op: a new leader's first command, or a barrier that waits for all earlier commands
 	OpForm        Op = 68 // records a new cluster's members and their data directory IDs (Incarnations); only the first has an effect
-	OpLevel       Op = 69 // raises the cluster's feature level to Level; a lower one changes nothing
+	OpLevel       Op = 69 // raises the cluster's feature level to Level; a Level below the current one changes nothing
 	OpMember      Op = 70 // adds or updates the Member record of Node; rejected with Exists if Node is recorded with another data directory
-	OpForget      Op = 71 // ends the sessions of Node and deletes its member record, when Node is removed from the cluster
+	OpForget      Op = 71 // ends the sessions of Node and deletes its member record; proposed when Node is removed from the cluster
 )
 
 // SessionID identifies the session in which a node proposes commands. The node chooses a new random ID for each session.
@@ -54,8 +54,8 @@ type Command struct {
 	Nonvoter     bool              // OpMember: the leader does not promote the node automatically
 }
 
-// SetNonce sets a value that distinguishes commands with the same Session and Seq. A process reuses these after its VM is reverted to a
-// snapshot. The machine returns a cached result only if the nonces match, and Stale otherwise. Zero means no nonce.
+// SetNonce sets a value that distinguishes commands with the same Session and Seq. A process reuses both if its VM is reverted to a VM
+// snapshot. The state machine returns a cached result only if the nonces match, and Stale otherwise. Zero means no nonce.
 //
 // The nonce is stored in a field that the Op does not use, so set Op first. It never affects the state, so older versions can ignore it.
 func (c *Command) SetNonce(nonce uint64) {

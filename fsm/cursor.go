@@ -55,7 +55,7 @@ func (c *cursor) fixedBytes(n uint64) []byte {
 	return field
 }
 
-// bytes reads a length-prefixedBytes field, and returns nil if the field is empty. The result aliases c.data.
+// bytes reads a length-prefixed field, and returns nil if the field is empty. The result aliases c.data.
 func (c *cursor) bytes() []byte {
 	if field := c.fixedBytes(c.uvarint()); len(field) > 0 {
 		return field
@@ -63,7 +63,7 @@ func (c *cursor) bytes() []byte {
 	return nil
 }
 
-// string reads a length-prefixedBytes string. The result aliases c.data, so clone it to retain it, and never modify the decoded buffer.
+// string reads a length-prefixed string. The result aliases c.data, so clone it to retain it, and never modify the decoded buffer.
 func (c *cursor) string() string {
 	field := c.bytes()
 	return unsafe.String(unsafe.SliceData(field), len(field))
@@ -78,7 +78,7 @@ func (c *cursor) session() (id SessionID) {
 	return id
 }
 
-// appendField appends a length-prefixedBytes value, in the format that cursor.bytes and cursor.string read.
+// appendField appends a length-prefixed value, in the format that cursor.bytes and cursor.string read.
 func appendField[T ~string | ~[]byte](dst []byte, value T) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(value)))
 	return append(dst, value...)

@@ -84,7 +84,7 @@ func decodeCommand(data []byte, command *Command) (rest []byte, err error) {
 		command.Incarnations = c.stringMap()
 	case OpLevel:
 		if command.Level = c.uvarint(); command.Level > LevelNewest {
-			return nil, fmt.Errorf("command requires feature level %d, but this version supports up to %d: %w", command.Level, LevelNewest, ErrEncoding)
+			return nil, fmt.Errorf("command requires feature level %d, but this binary supports up to %d: %w", command.Level, LevelNewest, ErrEncoding)
 		}
 	case OpMember:
 		command.Node, command.Incarnation, command.Address = c.string(), c.string(), c.string()

@@ -26,7 +26,7 @@ type Event struct {
 	Type     EventType
 	size     uint32 // bytes that this event adds to History.Bytes
 	Revision uint64
-	Object   *Object // the new version; for a deletion the last state, with the deletion's revision as its Revision
+	Object   *Object // the new version; for a deletion, the object's final state with Revision set to that of the deletion
 	Previous *Object // the previous version; nil for Added
 }
 

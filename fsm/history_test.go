@@ -92,7 +92,7 @@ func TestHistoryIsBoundedWithoutALeadersHelp(t *testing.T) {
 		require.LessOrEqual(t, m.History().Bytes(), limit)
 	}
 	require.Greater(t, m.History().Bytes(), limit-2*len(large))
-	require.Equal(t, m.State().Revision()-limit/(uint64(len(large))+eventBytes), m.History().Oldest())
+	require.Equal(t, m.State().Revision()-limit/(uint64(len(large))+eventOverhead), m.History().Oldest())
 	held := 0
 	for _, chunk := range m.view.Load().window.chunks {
 		held += chunk.bytes

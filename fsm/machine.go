@@ -35,8 +35,8 @@ type view struct {
 	state         *State
 	window        window                  // the history; window.newest equals state.revision
 	historyLimit  uint64                  // maximum of window.bytes
-	changed       chan struct{}           // closed when a newer view is published that has more events or comes from a Restore
-	index, term   uint64                  // of the last applied log entry
+	changed       chan struct{}           // closed when new events are published, or a snapshot is restored
+	index, term   uint64                  // Raft index and term of the last applied log entry
 	incarnations  map[string]string       // node ID to the random ID of its data directory, for members that have joined
 	level         uint64                  // the cluster's feature level; 0 means LevelFirst
 	memberConfigs map[string]memberConfig // by node ID; set by OpMember

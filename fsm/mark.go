@@ -34,11 +34,12 @@ func (m *Machine) Mark() *Mark { return m.mark.Load() }
 // TakeMark returns the latest Mark and clears it in the machine, so that its memory can be freed once the caller is done.
 func (m *Machine) TakeMark() *Mark { return m.mark.Swap(nil) }
 
-func isMarkEntry(log *raft.Log) bool {
-	return log.Type == raft.LogCommand && bytes.Equal(log.Data, markEntry)
+func isHashCheckEntry(log *raft.Log) bool {
+	return log.Type == raft.LogCommand && bytes.Equal(log.Data, hashCheckEntry)
 }
 
-var markEntry = func() []byte {
+// hashCheckEntry is the encoded log entry of MarkCommand. At this entry, every member captures its state to compare hashes.
+var hashCheckEntry = func() []byte {
 	command := MarkCommand()
 	return AppendCommand([]byte{EntryHeader}, &command)
 }()

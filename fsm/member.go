@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Feature levels are the versions of the log and snapshot formats. A cluster starts at LevelFirst, and OpLevel raises its level. Commands
-// and snapshot fields of a level are written only once the cluster has reached it, so until then members can be downgraded.
+// Feature levels are the versions of the log and snapshot formats. A cluster starts at LevelFirst, and OpLevel raises its level. A level's
+// commands and snapshot fields are written only once the cluster has reached that level. Until then, members can be downgraded.
 const (
 	LevelFirst   = 1 // supported since v0.1.0
 	LevelMembers = 2 // adds membership records: OpMember and OpForget
@@ -18,9 +18,9 @@ const (
 
 // Member is the replicated record of a cluster member, or of a node that is allowed to join.
 type Member struct {
-	Incarnation string // random ID of its data directory, "" until it has joined
-	Address     string // host:port of its peer port, "" if unknown
-	Nonvoter    bool   // it stays a non-voter until an operator promotes it
+	Incarnation string // random ID of the node's data directory; "" until the node has joined
+	Address     string // host:port of the node's peer port; "" if unknown
+	Nonvoter    bool   // the node stays a non-voter until an operator promotes it
 }
 
 // memberConfig is a member's peer address and its non-voter setting. view.incarnations stores the rest of its Member record.

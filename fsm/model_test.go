@@ -192,7 +192,7 @@ func (m *model) reach(limit, events int) uint64 {
 	oldest := m.revision
 	for i := len(m.events) - 1; i >= 0 && events > 0; i, events = i-1, events-1 {
 		c := m.events[i]
-		limit -= eventBytes + len(c.previous.data)
+		limit -= eventOverhead + len(c.previous.data)
 		if c.kind == Deleted && c.object.data != c.previous.data {
 			limit -= len(c.object.data)
 		}

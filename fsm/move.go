@@ -26,14 +26,14 @@ func (p Phase) String() string {
 // Move records the progress of a migration from or to an external store (etcd). It is stored as an object, so snapshots and hashes include it.
 type Move struct {
 	Phase  Phase
-	Epoch  uint64 // numbers the attempts to let the external store accept writes, to distinguish one attempt from the next
+	Epoch  uint64 // incremented when a migration starts, returns to Relay or abandons a rollback; fences off late writes from an earlier attempt
 	Cursor uint64 // the external store's revision up to which the copy is current; 0 while the copy is incomplete
-	Last   uint64 // an external revision: no Lease changed in the external store between Last and Cursor
+	Last   uint64 // the external store's revision at or after its last Lease change: no Lease changed between Last and Cursor
 	Base   uint64 // the revision to which this store jumps when it takes over writes (the cutover); 0 until then
 
 	Candidates    bool   // LeaseCandidates are migrated too
 	LastCandidate uint64 // like Last, but for LeaseCandidates
-	Returned      uint64 // Unix time in seconds of the rollback to the external store; 0 if there was none since the last cutover
+	Returned      uint64 // when writes were rolled back to the external store, in Unix seconds; 0 if there was none since the last cutover
 	Skipped       string // a key in the external store whose value could not be copied
 
 	Revision uint64 // the revision of this record, 0 if none is stored; MoveCommand ignores it

@@ -10,7 +10,7 @@ import (
 )
 
 // Restore implements raft.FSM. It replaces the whole state and the history with the snapshot, or changes nothing if it fails. It wakes all
-// watches, and those that are older than the snapshot's history get ErrExpired. Raft, not Restore, closes the reader.
+// watches. A watch whose revision precedes the snapshot's history gets ErrExpired. Raft, not Restore, closes the reader.
 //
 // Restore rejects a snapshot that is older than the applied index, which Raft does not check. The network can still deliver a snapshot
 // after the leader's InstallSnapshot call has timed out, and the state must never become older than what clients have already read.

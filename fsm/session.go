@@ -8,7 +8,7 @@ import (
 
 const (
 	// sessionWindow is the maximum number of results that a session caches to detect duplicates. If a node has more proposals in flight and
-	// retries one whose result was discarded, it gets Stale, so no command is ever applied twice.
+	// retries a proposal whose result was discarded, the retry gets Stale, so no command is ever applied twice.
 	sessionWindow = 1 << 16
 
 	// maxEndedSessions is how many IDs of ended sessions are kept. They prevent a late duplicate of OpOpenSession from reopening a session,
@@ -38,7 +38,7 @@ type resultSlot struct {
 	nonce  uint64 // see Command.SetNonce; not included in snapshots or the hash, so 0 after a restore
 }
 
-// openSession opens the session id, and ends any other session of the same node.
+// openSession opens a session with this ID, and ends any other session of the same node.
 func (t *sessions) openSession(id SessionID, node string) Outcome {
 	if current := t.open[id]; current != nil {
 		if current.node != node {
@@ -63,7 +63,7 @@ func (t *sessions) endSession(node string) {
 	}
 }
 
-// getWritable returns the open session id for modification, or nil. It copies the session first if a snapshot references it.
+// getWritable returns the open session with this ID for modification, or nil. It copies the session first if a snapshot references it.
 func (t *sessions) getWritable(id SessionID) *session {
 	current := t.open[id]
 	if current == nil || !current.shared {
@@ -92,7 +92,7 @@ type sharedSession struct {
 	*session
 }
 
-// advanceLowWaterMark raises the low-water mark to at least mark, and to within sessionWindow of seq.
+// advanceLowWaterMark raises the low-water mark to the proposer's value (mark), or to seq - sessionWindow if that is higher.
 func (s *session) advanceLowWaterMark(mark, seq uint64) {
 	s.lowWaterMark = max(s.lowWaterMark, mark)
 	if seq > sessionWindow {

@@ -52,8 +52,8 @@ func (s *State) Count(resource, namespace, after string) int {
 	return max(0, s.root.rank(to)-s.root.rank(from))
 }
 
-// Between yields the objects of a resource whose namespace/name is at least from and less than to, in order, and counts
-// them without visiting them. An empty to means no upper bound.
+// Between yields, in order, the objects of a resource whose namespace/name is in the range [from, to). It also returns their number, which
+// it computes without visiting them. If to is "", the range has no upper bound.
 func (s *State) Between(resource, from, to string) (objects iter.Seq[*Object], count int) {
 	first, end := idRange(resource, "", "")
 	if to != "" {

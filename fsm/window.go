@@ -14,12 +14,12 @@ const (
 	// checkpointEvents is the number of events between two checkpoints (saved past states). History.At undoes at most about this many events.
 	checkpointEvents = 1 << 16
 
-	// eventBytes is the memory of one event without the object's data: the Event, the Object, and the strings of its key and UID.
-	eventBytes = 256
+	// eventOverhead is the memory of one event without the object's data: the Event, the Object, and the strings of its key and UID.
+	eventOverhead = 256
 )
 
-// window stores the history as a list of chunks, with one event for each revision from oldest+1 to newest. Readers need no lock: later
-// windows share a published window's chunks, but only append events beyond its newest, and copy the chunks slice before removing any.
+// window stores the history as a list of chunks, with one event for each revision from oldest+1 to newest. Readers need no lock. Later
+// windows share a published window's chunks, but they write only past its newest event, and they copy the slice before removing a chunk.
 type window struct {
 	oldest, newest uint64
 	bytes          uint64 // sum of the events' sizes
@@ -56,7 +56,7 @@ func (w *window) append(event Event) {
 // retainedBytes returns the memory that the history retains for this event: the event itself, the previous version of the object, and a
 // deletion's final state if that differs from the previous version. The result depends only on the event, so all replicas agree on it.
 func (e *Event) retainedBytes() uint32 {
-	size := eventBytes
+	size := eventOverhead
 	if e.Previous != nil {
 		size += len(e.Previous.Data)
 	}

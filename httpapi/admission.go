@@ -19,15 +19,16 @@ import (
 // admission contains a request's reservations in the shared pools (see limits). A share.Ticket is one reservation, and is empty until acquired.
 type admission struct {
 	limits            *limits
-	slot              share.Ticket         // permits the request to be in flight; from limits.slots, or limits.watches for a watch
-	smallWriteCPUSeat share.Ticket         // permits a small write to use the CPU; needed only by a user with many concurrent requests
-	large             *largeRequestTickets // reservations that only expensive requests need; allocated on first use
-	inFlightCounter   *atomic.Int64        // the counter in limits that this request has incremented, or nil
-	handlerDone       atomic.Bool          // ServeHTTP has returned
-	canceledInQueue   bool                 // the client canceled the request while it waited for a pool
+	slot              share.Ticket  // permits the request to be in flight; from limits.slots, or limits.watches for a watch
+	smallWriteCPUSeat share.Ticket  // permits a small write to use the CPU; needed only by a user with many concurrent requests
+	extra             *extraTickets // nil until first used
+	inFlightCounter   *atomic.Int64 // the counter in limits that this request has incremented, or nil
+	handlerDone       atomic.Bool   // ServeHTTP has returned
+	canceledInQueue   bool          // the client canceled the request while it waited for a pool
 }
 
-type largeRequestTickets struct {
+// extraTickets contains the reservations that a typical Lease renewal does not need.
+type extraTickets struct {
 	headerMemory, bodyMemory, responseMemory share.Ticket // memory for large headers, a large body and a large response
 	watchConnection                          share.Ticket // the connection that a watch over HTTP/1.1 occupies
 	largeWrite                               share.Ticket // permits decoding and proposing a large object
@@ -63,7 +64,7 @@ func (q *request) acquireRequestSlot() error {
 	case !q.reserveHeaderMemory():
 		return errLargeHeader
 	case q.verb == "watch":
-		if q.acquire(l.watches, &q.slot, 1) != nil || q.http.ProtoMajor == 1 && q.acquire(l.watchConnections, &q.largeTickets().watchConnection, 1) != nil {
+		if q.acquire(l.watches, &q.slot, 1) != nil || q.http.ProtoMajor == 1 && q.acquire(l.watchConnections, &q.extraTickets().watchConnection, 1) != nil {
 			return errTooManyWatches
 		}
 		return nil
@@ -90,14 +91,14 @@ func (q *request) reserveHeaderMemory() bool {
 		}
 	}
 	return size <= 0 ||
-		q.limits.bodyMemory.Take(q.context(), &q.largeTickets().headerMemory, share.Claim{User: q.fairShareUser(), Weight: int64(size), Until: q.arrived}) == nil
+		q.limits.bodyMemory.Take(q.context(), &q.extraTickets().headerMemory, share.Claim{User: q.fairShareUser(), Weight: int64(size), Until: q.arrived}) == nil
 }
 
 // acquire waits until pool grants weight to ticket. It returns errTooManyRequests if the wait times out or the queue is full.
 func (q *request) acquire(pool *share.Pool, ticket *share.Ticket, weight int64) error {
 	claim := share.Claim{User: q.fairShareUser(), Weight: weight, Until: q.arrived.Add(q.limits.queueWait)}
 	if ticket != &q.slot {
-		// The request may have spent all of queueWait queuing for an earlier pool. Let it wait a little longer, so that this time was not wasted.
+		// The request may have used up queueWait in an earlier pool's queue. Allow a short extra wait here, so that it is not rejected at once.
 		if minDeadline := time.Now().Add(q.limits.queueWait / 4); minDeadline.After(claim.Until) {
 			claim.Until = minDeadline
 		}
@@ -121,16 +122,16 @@ func (q *request) fairShareUser() string {
 // isHeavyUser reports whether the user had more than heavyUserThreshold requests in flight when this one started. Watches are counted separately.
 func (q *request) isHeavyUser() bool { return q.slot.Rank() > heavyUserThreshold }
 
-func (q *request) largeTickets() *largeRequestTickets {
-	if q.large == nil {
-		q.large = new(largeRequestTickets)
+func (q *request) extraTickets() *extraTickets {
+	if q.extra == nil {
+		q.extra = new(extraTickets)
 	}
-	return q.large
+	return q.extra
 }
 
 // acquireSeat waits for permission to do CPU-intensive work, unless the request has it already. The seat is released automatically after a while.
 func (q *request) acquireSeat() error {
-	cpuSeat := &q.largeTickets().cpuSeat
+	cpuSeat := &q.extraTickets().cpuSeat
 	if cpuSeat.Held() {
 		return nil
 	}
@@ -145,8 +146,8 @@ func (q *request) acquireSeat() error {
 // releaseSeat releases any CPU seat that the request holds. It must be called before waiting for Raft.
 func (q *request) releaseSeat() {
 	q.smallWriteCPUSeat.Release()
-	if q.large != nil {
-		q.large.cpuSeat.Release()
+	if q.extra != nil {
+		q.extra.cpuSeat.Release()
 	}
 }
 
@@ -155,7 +156,7 @@ func (q *request) releaseSeat() {
 func (q *request) startSending() {
 	q.smallWriteCPUSeat.Release()
 	q.slot.Idle(slowReader{q})
-	if tickets := q.large; tickets != nil {
+	if tickets := q.extra; tickets != nil {
 		tickets.largeWrite.Release()
 		tickets.repeatedWrite.Release()
 		tickets.cpuSeat.ReleaseAfter(share.WritingTurn)
@@ -168,7 +169,7 @@ func (q *request) startSending() {
 
 func (q *request) releaseAll() {
 	q.releaseSeat()
-	if tickets := q.large; tickets != nil {
+	if tickets := q.extra; tickets != nil {
 		tickets.responseMemory.Release()
 		tickets.repeatedWrite.Release()
 		tickets.largeWrite.Release()

@@ -45,7 +45,7 @@ const (
 )
 
 // addPermissionsHint adds a Warning header that explains how to get permissions, if err is a 403 and the user authenticated with a client
-// certificate. Other users, and Kubernetes' system: users, get their permissions elsewhere. It returns err unchanged, to match kube-apiserver.
+// certificate. Other users, and names with the prefix "system:", get their permissions elsewhere. err is returned unchanged, to match kube-apiserver.
 func (q *request) addPermissionsHint(authorizer auth.Rights, err error) error {
 	if state := q.http.TLS; apierrors.IsForbidden(err) && q.user != nil && state != nil && len(state.PeerCertificates) > 0 &&
 		state.PeerCertificates[0].Subject.CommonName == q.user.Name && !strings.HasPrefix(q.user.Name, "system:") {
@@ -69,7 +69,7 @@ func permissionsHintFor(authorizer auth.Rights, user *auth.User) string {
 		}
 	}
 	if len(leases) == 0 {
-		return "this certificate was issued for specific Leases (--lock), but a Role named leasehold:lock:LEASE in the node's --rbac-path has revoked the permission to hold them"
+		return "this certificate was issued for specific Leases (`leasehold kubeconfig --lock`), but a Role named leasehold:lock:LEASE in the node's --rbac-path has revoked the permission to hold them"
 	}
 	names := strings.Join(leases[:min(len(leases), maxLeasesInHint)], ", ")
 	if more := len(leases) - maxLeasesInHint; more > 0 {

@@ -33,7 +33,7 @@ func (q *request) readBody() error {
 	}
 	q.slot.Idle(slowSender{q})
 	err := q.readBodyBytes()
-	if stillHeld := q.slot.Busy(); !stillHeld || q.large != nil && !q.large.bodyMemory.Busy() {
+	if stillHeld := q.slot.Busy(); !stillHeld || q.extra != nil && !q.extra.bodyMemory.Busy() {
 		if q.bodyRead = true; q.http.ProtoMajor == 1 { // the read was aborted because the client was too slow, so the connection cannot be reused
 			q.out.Header()["Connection"] = connectionClose
 		}
@@ -78,7 +78,7 @@ func (q *request) reserveBodyMemory(size int64) error {
 	if size <= share.Small {
 		return nil
 	}
-	memory := &q.largeTickets().bodyMemory
+	memory := &q.extraTickets().bodyMemory
 	if err := q.acquire(q.limits.bodyMemory, memory, size); err != nil {
 		return err
 	}

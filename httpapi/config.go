@@ -68,8 +68,8 @@ type Config struct {
 	// Extra contains the endpoints that are not part of the Kubernetes API, by path. Users need permission for the non-resource URL.
 	Extra map[string]Extra
 
-	// Guest reports whether a kube-apiserver stores its Leases here. If so, deleting a namespace is forbidden: the namespace would still
-	// exist in that Kubernetes cluster, whose clients would lose the Leases that they hold. Nil means false.
+	// Guest reports whether Leasehold is the Lease storage of a Kubernetes cluster, which then owns the namespaces. If so, this API forbids
+	// deleting a namespace, because that would delete Leases that the Kubernetes cluster's clients still hold. Nil means false.
 	Guest func() bool
 
 	// Electing reports whether a Raft election is in progress, so that no other node could serve a client either. During an election, a
@@ -87,8 +87,8 @@ type Config struct {
 	// default from cluster.TimingOf.
 	QueueWait time.Duration
 
-	// MaxInFlight limits concurrent requests, not counting watches. The same number separately limits the queued requests, and the rejected
-	// requests whose 429 response is delayed to slow down retries. 0 means DefaultMaxInFlight.
+	// MaxInFlight limits concurrent requests, not counting watches. Two other counts have the same limit: queued requests, and rejected
+	// requests whose 429 response is being delayed to slow down retries. 0 means DefaultMaxInFlight.
 	MaxInFlight int
 
 	// MaxWatches limits the number of open watches. 0 means DefaultMaxWatches.
@@ -106,7 +106,7 @@ type Config struct {
 	MaxBodyBytes int64
 
 	// MaxWorkBytes limits the total size of the large request bodies that are being decoded or proposed at once. Decoding is expensive: 512 KiB can
-	// grow to 150 MB. A single body may exceed the limit, and users with few such writes may exceed it by a quarter. 0 means DefaultMaxWorkBytes.
+	// grow to 150 MB. A single body may exceed the limit. Users with few large writes may take the total 25% over it. 0 means DefaultMaxWorkBytes.
 	MaxWorkBytes int64
 
 	// MaxRenderBytes limits the memory for rendering one list in any encoding except protobuf, in bytes. A larger list fails with an error

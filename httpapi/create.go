@@ -105,8 +105,8 @@ func (s *server) insert(q *request, dryRun bool, decision *decide.Next) (*respon
 }
 
 // admitCreate runs the kind's own admission check, and rejects creating an object in a terminating namespace. The local state may be stale,
-// so a rejection is first confirmed with a linearizable read. An acceptance is not confirmed: an object that is wrongly admitted is deleted
-// with the rest of the namespace.
+// so a rejection is first confirmed with a linearizable read. An acceptance needs no such read, because a wrongly admitted object is
+// deleted with the rest of the namespace.
 func (s *server) admitCreate(q *request, next object.Object) error {
 	if q.kind.Admit != nil {
 		if err := q.kind.Admit(s.store.State(), next); err != nil {

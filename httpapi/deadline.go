@@ -8,8 +8,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// collectionDeadline limits the duration of a deletecollection, counted from its arrival. It is longer than Config.Deadline, which must be
-// short for the sake of Lease renewals, and which still applies to each individual deletion.
+// collectionDeadline limits the duration of a deletecollection, counted from its arrival. It is longer than Config.Deadline, which is kept
+// short for Lease renewals. Config.Deadline still applies to each individual deletion.
 const collectionDeadline = 30 * time.Second
 
 // deadline returns the time by which the response to a write must be sent. If a renewal were acknowledged later, another client might

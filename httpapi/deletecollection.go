@@ -44,7 +44,7 @@ func (s *server) deleteCollection(q *request) (*response, error) {
 	if selection.Limit == 0 {
 		selection.Limit = unlimitedPageSize
 	}
-	q.largeTickets().largeWrite.Release() // this reservation was needed only to decode the body, and the deletions may take long
+	q.extraTickets().largeWrite.Release() // this reservation was needed only to decode the body, and the deletions may take long
 	if err := q.reserveRepeatedWrite(); err != nil {
 		return nil, err
 	}

@@ -11,12 +11,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// Extra is the endpoint of a path that is not part of the Kubernetes API. The path may have variables, such as {id}, which the request's
-// PathValue returns.
+// Extra is the endpoint of a path that is not part of the Kubernetes API. The path may have variables, such as {id}. Handlers read
+// them with http.Request.PathValue.
 type Extra struct {
 	Method string
-	// Answer handles Method, and returns a value that is sent as JSON. An error is sent as a Status: errors from the packages cluster and
-	// apimachinery get their usual status codes, and any other error gets 500.
+	// Answer handles requests whose HTTP method is Method, and returns a value that is sent as JSON. An error is sent as a Status: errors from
+	// the packages cluster and apimachinery get their usual status codes, and any other error gets 500.
 	Answer func(r *http.Request) (any, error)
 	// Also contains the handlers for additional HTTP methods, by method.
 	Also map[string]func(r *http.Request) (any, error)

@@ -15,7 +15,7 @@ import (
 // ElectionHeader is set on a failed /readyz while Config.Electing is true. A load balancer should then keep the node's connections.
 const ElectionHeader = "Leasehold-Election"
 
-// AvoidHeader is set on /readyz, with a short reason as its value, by a node that may reject clients that other nodes accept. A load
+// AvoidHeader is set on /readyz if this node may reject clients that other nodes accept. Its value is a short reason. A load
 // balancer should then prefer other nodes for new connections, but keep its open connections to this node.
 const AvoidHeader = "Leasehold-Avoid"
 
@@ -72,7 +72,7 @@ func (s *server) isElecting(notReady error) bool {
 	return errors.Is(notReady, cluster.ErrUnavailable) && s.config.Electing != nil && s.config.Electing()
 }
 
-// shouldTryOtherNode reports whether this node is not ready for a reason other than an election, which would affect all nodes.
+// shouldTryOtherNode reports whether this node is not ready, unless the cause is an election: then no other node is ready either.
 func (s *server) shouldTryOtherNode() bool {
 	err := s.store.Ready()
 	return err != nil && !s.isElecting(err)

@@ -24,14 +24,14 @@ const (
 // leaseMetrics reports the stored objects by resource, and Leases and expired Leases by namespace.
 type leaseMetrics struct {
 	store     interface{ State() *fsm.State }
-	count     func() (stored, expired map[string]int) // see Config.CountLeases
+	count     func() (stored, expired map[string]int) // returns the number of stored and expired Leases, by namespace
 	resources map[string]string                       // maps the metric's resource label (with API group) to the resource name in the store
 }
 
 var (
 	objectsDesc = prometheus.NewDesc("apiserver_storage_objects", "Objects stored, by resource.", []string{"resource"}, nil)
 	leasesDesc  = prometheus.NewDesc("leasehold_leases", "Leases stored, by namespace. The 100 largest namespaces have their own series, the others share one.", []string{"namespace"}, nil)
-	expiredDesc = prometheus.NewDesc("leasehold_expired_leases", "Leases whose holder has neither renewed them in time nor released them, by namespace as in leasehold_leases.", []string{"namespace"}, nil)
+	expiredDesc = prometheus.NewDesc("leasehold_expired_leases", "Leases whose holder has neither renewed them in time nor released them, by namespace (the same namespaces as leasehold_leases).", []string{"namespace"}, nil)
 )
 
 func newLeaseMetrics(store interface{ State() *fsm.State }, kinds []*decide.Kind, count func() (stored, expired map[string]int)) *leaseMetrics {

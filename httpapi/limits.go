@@ -28,10 +28,10 @@ type limits struct {
 	watchCPUSeats      *share.Pool // for watches with many events to send, and for all watches of a user above heavyUserThreshold
 
 	report               *share.Report // counts and logs the requests that the pools reject
-	queueWait            time.Duration // see Config.QueueWait
-	maxDelayedRejections int64         // see delayRejection
+	queueWait            time.Duration // how long a request may queue before it gets 429
+	maxDelayedRejections int64         // how many 429 responses may be delayed at once to slow down retries
 
-	delayedRejections atomic.Int64 // rejected requests that are waiting in delayRejection
+	delayedRejections atomic.Int64 // rejected requests whose 429 response is being delayed
 	readOnlyInFlight  atomic.Int64
 	mutatingInFlight  atomic.Int64
 	scrapes           atomic.Int64 // /metrics requests in flight
@@ -67,7 +67,7 @@ func newLimits(c *Config) *limits {
 		Name: "answers", Capacity: c.MaxListBytes - c.MaxListBytes/8, Reserve: c.MaxListBytes / 8, MaxWaiting: maxWaiting, ReclaimAfter: reclaimAfter,
 	})
 	l.cpuSeats = pool(share.Processors("processors", maxWaiting))
-	// There are many CPU seats per CPU, because their holders also wait in Go's scheduler. With few, one user's renewals would not be batched well in Raft.
+	// There are many seats per CPU, because seat holders also wait in Go's scheduler. Fewer seats would shrink the Raft batches of a user's renewals.
 	l.smallWriteCPUSeats = pool(share.Config{Name: "small-writes", Capacity: heavyUserThreshold * processors, Reserve: 1, Seats: true})
 	l.watchCPUSeats = pool(share.Config{Name: "events", Capacity: max(watchSeatsPerCPU*processors, largeEventCPUSeats), Reserve: largeEventCPUSeats, Seats: true})
 	return l

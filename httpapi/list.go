@@ -65,7 +65,7 @@ func (s *server) readPage(q *request, options *listOptions) (objects []*fsm.Obje
 	return objects, meta, err
 }
 
-// selectPage returns one page of the objects in state that match the selector, and the list's metadata. The page starts after the key given in after.
+// selectPage returns one page of the objects in state that match the selector, and the list's metadata. The page starts past the key `after`.
 func (s *server) selectPage(state *fsm.State, after string, options *listOptions) ([]*fsm.Object, metav1.ListMeta) {
 	limit := int(options.Limit)
 	if options.ResourceVersion == "0" {

@@ -150,9 +150,9 @@ func (s *server) parseShard(q *request, text string) (*shard.Selector, error) {
 		if err := q.acquireSeat(); err != nil {
 			return nil, err
 		}
-		q.large.cpuSeat.ReleaseAfter(requestTimeout)
+		q.extra.cpuSeat.ReleaseAfter(requestTimeout)
 		if q.isWrite { // a deletecollection keeps the CPU seat, because it decodes its body next
-			defer q.large.cpuSeat.ReleaseAfter(q.limits.queueWait / 4)
+			defer q.extra.cpuSeat.ReleaseAfter(q.limits.queueWait / 4)
 		} else {
 			defer q.releaseSeat()
 		}

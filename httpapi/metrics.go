@@ -36,7 +36,7 @@ func newMetrics(registry *prometheus.Registry, l *limits, follower *follow.Follo
 	}
 	inFlight := func(kind string, count func() float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "apiserver_current_inflight_requests", Help: "Requests in progress, mutating or readOnly, not counting watches.",
+			Name: "apiserver_current_inflight_requests", Help: "Requests in progress, by kind (mutating or readOnly), excluding watches.",
 			ConstLabels: prometheus.Labels{"request_kind": kind},
 		}, count)
 	}

@@ -33,8 +33,8 @@ func (f responseFormat) checkStream() error {
 	return f.encodings.CheckStream(f.Accepted)
 }
 
-// withoutShape returns the format with the same encoding but without conversion to a Table or to metadata only, for encoding a Status.
-func (f responseFormat) withoutShape() responseFormat {
+// withoutConversion returns the format with the same encoding but without conversion to a Table or to metadata only, for encoding a Status.
+func (f responseFormat) withoutConversion() responseFormat {
 	f.Accepted = media.Accepted{Encoding: f.Encoding, Pretty: f.Pretty}
 	return f
 }

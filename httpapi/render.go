@@ -21,7 +21,7 @@ func (s *server) render(kind *decide.Kind, f responseFormat, resp *response) (co
 	}
 	value, isObject := resp.value.(object.Object)
 	if status, ok := resp.value.(*metav1.Status); ok {
-		f = f.withoutShape()
+		f = f.withoutConversion()
 		status.APIVersion, status.Kind = "v1", "Status"
 		body, err = f.Encode(status)
 	} else if isObject && kind != nil {

@@ -35,7 +35,7 @@ type response struct {
 	// stream writes a response of unknown length. It runs on the request's goroutine.
 	stream func(w http.ResponseWriter)
 
-	// longRunning is like stream, but has no time limit. It must return when ctx is done: see runWhileAuthorized.
+	// longRunning is like stream, but has no time limit. It must return when ctx is done, which also happens if the client loses access.
 	longRunning func(ctx context.Context, w http.ResponseWriter)
 
 	// header is added to the standard headers.

@@ -30,7 +30,7 @@ func (q *request) reserveForResponse(bytes int64) error {
 	if bytes <= maxSmallResponse {
 		return nil
 	}
-	if memory := &q.largeTickets().responseMemory; !memory.Held() {
+	if memory := &q.extraTickets().responseMemory; !memory.Held() {
 		q.releaseSeat()
 		if err := q.acquire(q.limits.responseMemory, memory, bytes); err != nil {
 			return err
@@ -39,8 +39,8 @@ func (q *request) reserveForResponse(bytes int64) error {
 	return q.acquireSeat()
 }
 
-// reserveForList returns the objects of a list from find, which scans up to maxScanned objects, and reserves memory and a CPU seat for the response. If
-// it has to wait for memory, it discards the result and calls find again afterwards, so that queued requests use little memory.
+// reserveForList calls find to get a list's objects, and reserves memory and a CPU seat for the response. find scans up to maxScanned objects.
+// If reserveForList has to wait for memory, it discards the result and calls find again afterwards, so that queued requests use little memory.
 func (q *request) reserveForList(maxScanned int, find func() []*fsm.Object) ([]*fsm.Object, error) {
 	if maxScanned > maxUnthrottledScan || len(q.http.URL.RawQuery) > share.Small {
 		if err := q.acquireSeat(); err != nil {
@@ -49,7 +49,7 @@ func (q *request) reserveForList(maxScanned int, find func() []*fsm.Object) ([]*
 	}
 	objects := q.withCPUSeatHeld(find)
 	bytes := q.format.estimateMemory(objects...)
-	if bytes <= maxSmallResponse || q.limits.responseMemory.Try(&q.largeTickets().responseMemory, share.Claim{User: q.fairShareUser(), Weight: bytes}) {
+	if bytes <= maxSmallResponse || q.limits.responseMemory.Try(&q.extraTickets().responseMemory, share.Claim{User: q.fairShareUser(), Weight: bytes}) {
 		return objects, q.reserveForResponse(bytes)
 	}
 	if err := q.reserveForResponse(bytes); err != nil {
@@ -60,7 +60,7 @@ func (q *request) reserveForList(maxScanned int, find func() []*fsm.Object) ([]*
 
 // withCPUSeatHeld runs find, which must not block, and keeps the request's CPU seat from expiring in the meantime.
 func (q *request) withCPUSeatHeld(find func() []*fsm.Object) []*fsm.Object {
-	if tickets := q.large; tickets != nil {
+	if tickets := q.extra; tickets != nil {
 		tickets.cpuSeat.ReleaseAfter(requestTimeout)
 		defer tickets.cpuSeat.ReleaseAfter(q.limits.queueWait / 4)
 	}

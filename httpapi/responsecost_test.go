@@ -69,7 +69,7 @@ func TestAListKeepsItsSeatWhileItSearches(t *testing.T) {
 		defer q.releaseAll()
 		_, err := q.reserveForList(maxUnthrottledScan+1, func() []*fsm.Object {
 			time.Sleep(10 * d.limits().queueWait)
-			assert.True(t, q.large.cpuSeat.Held())
+			assert.True(t, q.extra.cpuSeat.Held())
 			return nil
 		})
 		require.NoError(t, err)

@@ -155,7 +155,7 @@ func TestSeededBookmarkAhead(t *testing.T) {
 	d := openDoor(t)
 	first := d.store.change(t, fsm.OpCreate, "ns", "a", nil)
 	f := d.follow(t, fmt.Sprintf("%s?watch=true&allowWatchBookmarks=true&resourceVersion=%d", leasesPath, first))
-	assert.Equal(t, fmt.Sprintf("BOOKMARK / %d", first+seededBookmarkLead), f.next().String())
+	assert.Equal(t, fmt.Sprintf("BOOKMARK / %d", first+injectedBookmarkOffset), f.next().String())
 	d.store.change(t, fsm.OpUpdate, "ns", "a", nil)
 	assert.Equal(t, fmt.Sprintf("MODIFIED ns/a %d", first+1), f.next().String(), "older than the bookmark")
 }

@@ -246,7 +246,7 @@ func TestADeletionKeepsItsSeatAfterALongShardSelector(t *testing.T) {
 			q.limits, q.isWrite = d.limits(), writes
 			_, err := (&server{config: Config{ShardedListAndWatch: true}}).parseShard(q, strings.Repeat(wholeShard+"||", 10)+wholeShard)
 			require.NoError(t, err)
-			assert.Equal(t, writes, q.large.cpuSeat.Held())
+			assert.Equal(t, writes, q.extra.cpuSeat.Held())
 			q.releaseSeat()
 		})
 	}

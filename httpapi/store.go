@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
 )
 
-// Store is the part of a cluster node that the handlers need. *cluster.Node implements it, and documents the methods.
+// Store is the part of a cluster node that the handlers need. The methods are documented on *cluster.Node, which implements Store.
 type Store interface {
 	Propose(ctx context.Context, command fsm.Command) (fsm.Result, error)
 	Barrier(ctx context.Context) error

@@ -26,13 +26,13 @@ func (q *request) delayRejection() {
 	}
 }
 
-// slowSender lets a share.Pool abort a request that holds a reservation while it waits for the client to send the body.
+// slowSender wraps a request whose client is still sending the body. A share.Pool can abort the request to reclaim its slot or memory.
 type slowSender struct{ *request }
 
 // Abort makes reading the body fail. The client then gets 429.
 func (s slowSender) Abort() { _ = http.NewResponseController(s.out).SetReadDeadline(time.Now()) }
 
-// slowReader lets a share.Pool abort an open watch, or a request that holds a reservation while it waits for the client to read the response.
+// slowReader wraps an open watch, or a request whose client is still reading the response. A share.Pool can abort it to reclaim its slot or memory.
 type slowReader struct{ *request }
 
 // connKey is the key of a request's net.Conn in its context.

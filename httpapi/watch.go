@@ -65,14 +65,14 @@ type watchTransport interface {
 }
 
 const (
-	// A watch without timeoutSeconds lasts a random time between this and twice this, so that clients do not all reconnect at once.
+	// A watch without timeoutSeconds lasts a random time of one to two times minWatchTimeout, so that clients do not all reconnect at once.
 	minWatchTimeout = 30 * time.Minute
 
 	firstBookmarkDelay = time.Second // after the watch starts
 	bookmarkInterval   = time.Minute
 	lastBookmarkMargin = 2 * time.Second // the last bookmark is sent this long before the timeout
 
-	seededBookmarkLead = 16 // for fault injection tests only: the bug seeded.BookmarkAhead adds this to a bookmark's revision
+	injectedBookmarkOffset = 16 // for fault injection tests only: the injected bug seeded.BookmarkAhead adds this to a bookmark's revision
 )
 
 // watchStart is what a watch sends before it starts to stream changes.
@@ -288,7 +288,7 @@ func (w *watch) sendPeriodicBookmark() error {
 		return nil
 	}
 	if seeded.BookmarkAhead {
-		revision = w.server.store.State().Revision() + seededBookmarkLead
+		revision = w.server.store.State().Revision() + injectedBookmarkOffset
 	}
 	if err := w.eventWriter.writeBookmark(revision, nil); err != nil {
 		return err

@@ -35,7 +35,7 @@ func (t *watchThrottle) step() error {
 	return t.acquireSeats(1)
 }
 
-// acquireSeats releases any CPU seats held and waits for the given number. They expire after share.WritingTurn.
+// acquireSeats releases any CPU seats held and waits for the given number. They are released automatically after a few milliseconds.
 func (t *watchThrottle) acquireSeats(cpuSeats int64) error {
 	t.cpuSeat.Release()
 	if err := t.request.limits.watchCPUSeats.Take(t.ctx, &t.cpuSeat, share.Claim{User: t.request.fairShareUser(), Weight: cpuSeats}); err != nil {

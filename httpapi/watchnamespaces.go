@@ -10,7 +10,8 @@ import (
 	"github.com/leasehold/leasehold/httpapi/namespace"
 )
 
-// watchNamespaces streams the changes to namespaces. One without a stored Namespace object is ADDED with its first object and DELETED with its last.
+// watchNamespaces streams the changes to namespaces. An implicit namespace is ADDED when its first object is created, and
+// DELETED when its last object is deleted.
 func (s *server) watchNamespaces(q *request) (*response, error) {
 	options, err := s.namespaceOptions(q)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 // After pipeline.go has authorized a write and read its body, the write takes these steps:
 //
 //  1. The handler (update.go, patch.go, apply.go, delete.go) decodes the body and calls write with a decideNext function.
-//  2. commit calls decideNext with this node's current version of the object. It returns the next version (see package decide) or an error.
+//  2. commit calls decideNext with this node's current version of the object. decideNext returns the next version (see package decide) or an error.
 //  3. store.Change proposes the command and waits for its result. The command is conditional on the version that decideNext saw: if
 //     another write was committed first, step 2 runs again.
 //  4. responseForWrite builds the response. respond.go sends it, unless the deadline has passed.

@@ -15,7 +15,7 @@ const worstCaseBodySize = 512 << 10
 // reserveForWrite waits for the capacity to process size bytes of a request body or a stored object, including a CPU seat if one is needed.
 func (q *request) reserveForWrite(size int64) error {
 	switch {
-	case size > share.Small || q.large != nil && q.large.largeWrite.Held():
+	case size > share.Small || q.extra != nil && q.extra.largeWrite.Held():
 		return q.reserveForLargeWrite(size)
 	case !q.isHeavyUser() || q.smallWriteCPUSeat.Held():
 		return nil
@@ -26,7 +26,7 @@ func (q *request) reserveForWrite(size int64) error {
 }
 
 func (q *request) reserveForLargeWrite(size int64) error {
-	tickets := q.largeTickets()
+	tickets := q.extraTickets()
 	// This runs first for the body and then for the stored object. Their sizes are usually similar, so reserve again only if the size has doubled.
 	if size > 2*tickets.largeWriteBytes {
 		q.releaseSeat()
@@ -61,7 +61,7 @@ func (q *request) reserveForAttempt(current *fsm.Object, isRetry bool) error {
 // reserveRepeatedWrite waits until a request may propose more than one command. Without this limit, many concurrent patches of one object
 // would all be recomputed each time one of them succeeds.
 func (q *request) reserveRepeatedWrite() error {
-	ticket := &q.largeTickets().repeatedWrite
+	ticket := &q.extraTickets().repeatedWrite
 	if ticket.Held() {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (q *request) reserveRepeatedWrite() error {
 }
 
 // bodyWeight returns how many bytes a body counts against the limits. A short body counts as worstCaseBodySize if decoding can expand it,
-// through YAML aliases or JSON patch copy operations. Any \u escape is treated as a possible "copy", which it could encode.
+// through YAML aliases or JSON patch copy operations. A \u escape counts too, because it could hide the word "copy".
 func bodyWeight(body []byte, contentType string) int64 {
 	has := func(text string) bool { return bytes.Contains(body, []byte(text)) }
 	switch contentType = strings.ToLower(contentType); {

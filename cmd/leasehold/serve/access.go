@@ -130,7 +130,7 @@ func (ac *accessControl) loadManifests(path string, files []reload.File) error {
 			return err
 		}
 	}
-	// Fail if --rbac-path is a single file without RBAC objects that is meant as input for a tool such as Kustomize. In a directory such a
+	// Fail if --rbac-path is a single file that has no RBAC objects and is input for a tool such as Kustomize. In a directory such a
 	// file only causes a warning, because a kustomization.yaml may remain after the last manifest was deleted.
 	if unrendered := manifests.Unmade(); manifests.Count() == 0 && len(unrendered) > 0 && files[0].Path == path {
 		return errors.New(unrendered[0])

@@ -160,8 +160,8 @@ func (c *clientCertificates) run(ctx context.Context, node *cluster.Node) {
 	}
 }
 
-// syncFromPeers asks the other members which certificate each user with an expiring certificate presented last, because the user may have
-// presented a renewed one there. Errors are ignored: older releases do not support this query.
+// syncFromPeers asks the other members about each user whose certificate expires soon, because the user may already have presented
+// a renewed certificate to one of them. Errors are ignored: older releases do not support this query.
 func (c *clientCertificates) syncFromPeers(ctx context.Context, askMembers func(context.Context, string) map[string]cluster.Answer) {
 	var names []string
 	for _, listed := range c.expiring(time.Now()) {

@@ -74,7 +74,7 @@ func (ac *accessControl) addDelegatedAuthorization(config Config) error {
 	})
 }
 
-// parseKubeconfig returns the client configuration of a kubeconfig's current context. Unlike client-go's loader, it has no fallback.
+// parseKubeconfig returns the client configuration of a kubeconfig's current context. Unlike client-go's loader, it never falls back to defaults.
 func parseKubeconfig(file reload.File) (*rest.Config, error) {
 	config, err := kubeconfig.Parse(file.Path, file.Data)
 	if err != nil {

@@ -186,7 +186,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.TLSMinVersion, "tls-min-version", "VersionTLS12",
 		"minimum TLS version on the API and etcd ports: VersionTLS12 or VersionTLS13; peers always use TLS 1.3")
 	flags.BoolVar(&c.PreferHTTP2, "prefer-http2", true,
-		"prefer HTTP/2 over HTTP/1.1; false uses less CPU per request, but needs one connection per watch and has no pings")
+		"prefer HTTP/2 over HTTP/1.1; false uses less CPU per request, but needs one connection per watch and has no keepalive pings")
 	flags.StringVar(&c.TokenAuthFile, "token-auth-file", "", `CSV file with static bearer tokens: token,user,uid,"group,group"`)
 	flags.StringVar(&c.AuthenticationConfig, "authentication-config", "",
 		"file with a Kubernetes AuthenticationConfiguration that lists the trusted JWT (OIDC) issuers")
@@ -198,7 +198,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 		"treat requests without credentials as the user system:anonymous instead of responding with 401")
 	flags.StringVar(&c.PeerListen, "peer-listen", "127.0.0.1:7543", "host:port to listen on for traffic from the other nodes")
 	flags.StringVar(&c.PeerAdvertise, "peer-advertise", "",
-		`host:port at which the other nodes reach this one, or "none" if each of them reaches it at a different address `+
+		`host:port at which the other nodes reach this one, or "none" if that address differs from peer to peer `+
 			"(default this node's address in --initial-cluster, otherwise --peer-listen)")
 	setting.Pairs(flags, &c.InitialCluster, "initial-cluster",
 		"members of a new cluster and their peer addresses, as ID=HOST:PORT,...; must be the same on all nodes "+
@@ -209,7 +209,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.IntVar(&c.PromoteAt, "promote-at", 0,
 		"promote all non-voters to voters once this many members are reachable; for example, 3 with --join-as-nonvoter grows a cluster from one voter to three without ever having two (default never)")
 	flags.StringVar(&c.BootstrapMarker, "bootstrap-marker-file", "",
-		"file that records that the cluster was created, kept outside the data volume; a node without data uses --join if the file exists, and otherwise creates the cluster from --initial-cluster")
+		"file outside the data volume that marks the cluster as created; a node without data uses --join if the file exists, and otherwise creates the cluster from --initial-cluster")
 	flags.StringVar(&c.podUID, "pod-uid", "",
 		"UID of this node's Pod in a StatefulSet; lets the node rejoin the cluster automatically after its volume is lost or the cluster is recovered from a lost quorum")
 	flags.StringVar(&c.podKubeconfig, "pod-kubeconfig", "", "with --pod-uid, an administrator's kubeconfig that has a context for each Pod")
@@ -221,14 +221,14 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.PeerCAFile, "peer-ca-file", "", "PEM file with the CAs that sign peer certificates (required)")
 	flags.Int64Var(&c.QuotaBytes, "quota-bytes", 0,
 		"total size of stored objects above which creates, and updates that enlarge an object, are rejected "+
-			"(default 2 GiB, or less with under 8.25 GiB of memory or a data volume under 10 GiB)")
+			"(default 2 GiB, less if memory is under 8.25 GiB or the data volume under 10 GiB)")
 	flags.DurationVar(&c.HistoryAge, "history-age", 5*time.Minute, "how long to keep past changes for watches")
 	flags.Int64Var(&c.HistoryBytes, "history-bytes", 32<<20, "maximum memory for past changes, in bytes")
 	flags.Int64Var(&c.SnapshotBytes, "snapshot-bytes", 64<<20, "take a snapshot after this many bytes of Raft log")
 	flags.Int64Var(&c.TrailingBytes, "trailing-bytes", 64<<20, "bytes of Raft log to keep after a snapshot, for slow followers")
 	flags.DurationVar(&c.ElectionTimeout, "election-timeout", cluster.DefaultElectionTimeout,
 		"how long a follower waits without contact from the leader before it starts an election; "+
-			"sets Raft's heartbeat, election and lease timeouts")
+			"also sets Raft's heartbeat and leader step-down timeouts")
 	flags.StringVar(&c.BackupDir, "backup-dir", "", "directory for scheduled backups (default no backups)")
 	flags.DurationVar(&c.BackupInterval, "backup-interval", time.Hour, "interval between scheduled backups")
 	flags.IntVar(&c.BackupRetain, "backup-retain", 24, "number of this node's scheduled backups to keep")
@@ -246,10 +246,10 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.BoolVar(&c.CollectExpiredDryRun, "collect-expired-dry-run", false, "only log the Leases that --collect-expired would delete")
 	flags.BoolVar(&c.CoordinatedLeaderElection, "coordinated-leader-election", true,
 		"elect Lease holders from LeaseCandidates, like kube-apiserver's CoordinatedLeaderElection feature gate; "+
-			"if not set, it is turned off while any member uses --etcd-listen")
+			"defaults to false while any member uses --etcd-listen")
 	flags.BoolVar(&c.PublishIdentity, "publish-identity", true,
 		"keep a Lease in kube-system that shows that this node is running, as kube-apiserver does; "+
-			"if not set, it is turned off while any member uses --etcd-listen")
+			"defaults to false while any member uses --etcd-listen")
 	flags.StringVar(&c.Identity, "identity", "",
 		"string from which the name of the --publish-identity Lease is derived; must differ between nodes on one host "+
 			"(default the host name)")

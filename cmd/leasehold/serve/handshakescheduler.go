@@ -24,8 +24,8 @@ const (
 
 	// A handshakeSource with this many queued handshakes counts as busy. A single client opens fewer connections at once.
 	busySourceWaiters = 16
-	// If two sources are both busy, the one with the shorter queue gets priority only if the other queue is over smallSourceRatio times as
-	// long. So two proxies with similar loads are treated equally.
+	// A busy source gets priority over another busy source only if its queue is shorter by more than a factor of smallSourceRatio. Two
+	// proxies with similar loads are therefore treated equally.
 	smallSourceRatio = 8
 
 	// barrierInterval is how long a slot is used for handshakes, including cooldowns, before it pauses for a Raft read barrier (see yieldToRaft).
@@ -37,7 +37,7 @@ const (
 // handshakeScheduler limits the concurrent TLS handshakes of the API port and the etcd port: a handshake needs one of a fixed number of slots.
 //
 // A free slot normally goes to the newest handshake (LIFO), so that a health check or a retrying Lease holder does not wait behind thousands of
-// reconnecting clients. But every second slot goes to the oldest handshake, unless that has waited longer than maxFIFOWait and is about to time
+// reconnecting clients. But every second slot goes to the oldest handshake, unless it has waited longer than maxFIFOWait and will soon time
 // out. The reason is that after a node failure the proxy reconnects leader election clients first, and pure LIFO would starve them.
 //
 // With LIFO, a source that connects faster than the node completes handshakes would starve all other sources. So while the newest handshake
@@ -142,8 +142,8 @@ func (s *handshakeScheduler) release(slot *handshakeSlot) {
 	})
 }
 
-// yieldToRaft pauses a slot while Raft is short of CPU time. It times a Raft read barrier, and sleeps for as long as the barrier was slower than
-// the fastest one seen. It does so only if handshakes are queued, and at most once per barrierInterval (or network round trip, if longer) of use.
+// yieldToRaft pauses a slot while Raft is short of CPU time. It times a Raft read barrier, and sleeps for the latency in excess of
+// minBarrierLatency. It pauses only if handshakes are queued, and only after the slot was used for barrierInterval or one round trip, whichever is longer.
 func (s *handshakeScheduler) yieldToRaft(slot *handshakeSlot) {
 	s.mu.Lock()
 	barrierDue := s.waiting.Len() > 0 && slot.usedSinceBarrier >= max(barrierInterval, s.minBarrierLatency)

@@ -67,7 +67,7 @@ func (m *memoryLimiter) admit(r *http.Request, user string) bool {
 // run frees memory whenever the heap is near its limit, until ctx is canceled. configureAPI must be called first.
 func (m *memoryLimiter) run(ctx context.Context) {
 	m.limit.Run(ctx, func(liveBytes int64) {
-		// Disconnect only a user with high memory usage, unless over half of the limit is used by something other than stored objects and history.
+		// Normally disconnect only a user who uses much memory. Lower that threshold if the heap, excluding objects and history, exceeds half the limit.
 		minUserBytes := int64(m.limit / 32)
 		if liveBytes-m.node.State().Bytes()-int64(m.node.History().Bytes()) > int64(m.limit/2) {
 			minUserBytes = int64(m.limit / 1024)

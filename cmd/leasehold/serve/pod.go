@@ -72,6 +72,6 @@ func watchPod(ctx context.Context, p *pod.Pod, node *cluster.Node) (stop func())
 // restartPod does not return. It keeps the container, whose exit would kill a command under kubectl exec.
 func restartPod(ctx context.Context, reason error, logger hclog.Logger) {
 	process.Restart(ctx, reason, logger)
-	logger.Error("exiting for a restart", "reason", reason)
+	logger.Error("exiting so that the container is restarted", "reason", reason)
 	os.Exit(1)
 }

@@ -16,8 +16,8 @@ type ports struct {
 	scheduler       *handshakeScheduler // shared by the TLS handshakes of the API port and the etcd port
 }
 
-// openPorts opens the listeners and adds each to components, which closes them at shutdown. A quarter of the connections that the open file
-// limit allows is reserved for the etcd port, so that the clients of one port cannot lock out the clients of the other.
+// openPorts opens the listeners and adds each to components, which closes them at shutdown. The open file limit bounds the total number of
+// connections. A quarter is reserved for the etcd port, so that the clients of one port cannot lock out the clients of the other.
 func openPorts(config Config, limiter *memoryLimiter, components *componentStack) (listeners ports, err error) {
 	listen := func(name, flag, address string) (net.Listener, error) {
 		listener, err := net.Listen("tcp", address)

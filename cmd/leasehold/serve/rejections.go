@@ -29,7 +29,7 @@ const (
 	rejectionTTL = time.Minute
 	// handshakeRejectionTTL replaces rejectionTTL for TLS failures on the etcd port. It is longer because gRPC clients back off for up to 144 s.
 	handshakeRejectionTTL = 3 * time.Minute
-	// minRejectionsToReport is how often a user must be rejected before this is logged and shown in the status, so that one-off commands are not.
+	// minRejectionsToReport is the number of rejections after which a user is logged and shown in the status. It filters out one-off commands.
 	minRejectionsToReport = 3
 
 	maxRejectedUsers         = 1024
@@ -52,7 +52,7 @@ type rejectionTracker struct {
 // rejection counts the rejected requests of one user for one Lease.
 type rejection struct {
 	admin.Rejection
-	showInStatus  bool // set after minRejectionsToReport rejections, or at once for an urgent one (see add)
+	showInStatus  bool // set after minRejectionsToReport rejections, or at the first rejected update or throttled watch
 	warningLogged bool // the warning about this entry has been logged
 	// recovered is set when a request succeeds after a 401, and hides the entry. If another 401 follows, the user must have a second client
 	// with invalid credentials. multipleClients is then set, and successes no longer hide the entry.
@@ -125,8 +125,8 @@ func (t *rejectionTracker) etcdHandshakeFailed(err error, cas *x509.CertPool) {
 	}
 }
 
-// add records a rejection. With reportNow it is reported at once, not after minRejectionsToReport. If the user has too many entries, add evicts the
-// recovered ones and, with reportNow, those not reported yet. It evicts no others, or entries would be replaced before they were reported.
+// add records a rejection. reportNow reports it without waiting for minRejectionsToReport. If the user has too many entries, add evicts the recovered
+// entries. Only with reportNow does it also evict unreported entries: otherwise they would keep replacing each other and never be reported.
 func (t *rejectionTracker) add(next admin.Rejection, reportNow bool) {
 	next.User, next.Last = truncateName(next.User), time.Now()
 	t.mu.Lock()
@@ -203,7 +203,7 @@ func (t *rejectionTracker) sweep(now time.Time) {
 	t.hasEntries.Store(len(t.users) > 0)
 }
 
-// report returns the rejections to show in the node status. Each user's first Lease is sorted to the front, so that truncation omits few users.
+// report returns the rejections to show in the node status. One Lease of each user comes first, so that a truncated list still shows most users.
 func (t *rejectionTracker) report() []admin.Rejection {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -105,7 +105,7 @@ func warnUnknownVariables(flags *pflag.FlagSet, logger hclog.Logger) {
 		return // the fault injection build reads environment variables that have no flag
 	}
 	for _, name := range setting.Unknown(flags, os.Environ()) {
-		logger.Warn("ignoring environment variable that does not match any flag of leasehold serve", "variable", name)
+		logger.Warn("ignoring environment variable that does not match any flag of `leasehold serve`", "variable", name)
 	}
 }
 
@@ -201,7 +201,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	quotaNode := newQuotaEnforcingNode(node, config.QuotaBytes, dataVolume)
 	store := newDrainableStore(quotaNode)
 	// Components stop in reverse order, so the following ones outlive the Raft node: the status stays available until the node has closed, and a
-	// slow backup does not delay the leadership transfer. Do not return before the component "node" is added, because only it closes the node.
+	// slow backup does not delay the leadership transfer. Do not return until the "node" component is added below: nothing else closes the node.
 	components.add("member settings comparison", nodeStatus.start(ctx, node))
 	components.addWithStopTimeout(process.ReadGrace, "status socket", admin.ServeLocally(config.DataDir, nodeStatus.memberStatuses, logger))
 	backupMetrics, stopBackups := startBackups(ctx, store, node.ClusterID, node.Ancestry, &config, logger)
@@ -229,15 +229,15 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	if err != nil {
 		return err
 	}
-	mover := newMover(node, mainEtcd, &config, logger)
-	etcdPort, stopEtcd := serveEtcd(ports.etcd, quotaNode, mainEtcd, mover, store.draining, certificates, handshakeErrors, access.rejections, tracer, config, serveErrors, logger)
+	migrator := newMover(node, mainEtcd, &config, logger) // migrates Leases from and to kube-apiserver's etcd, for "leasehold move"
+	etcdPort, stopEtcd := serveEtcd(ports.etcd, quotaNode, mainEtcd, migrator, store.draining, certificates, handshakeErrors, access.rejections, tracer, config, serveErrors, logger)
 	components.add("etcd server", stopEtcd)
 	var etcdMetrics []prometheus.Collector
 	if etcdPort != nil {
-		etcdMetrics = []prometheus.Collector{etcdPort, mover}
+		etcdMetrics = []prometheus.Collector{etcdPort, migrator}
 	}
-	nodeStatus.mover.Store(mover)
-	components.add("move", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, mover) }))
+	nodeStatus.mover.Store(migrator)
+	components.add("move", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, migrator) }))
 	if config.PromoteAt > 0 {
 		promotion := newPromotionTask(config.PromoteAt, node, logger)
 		components.add("promotion", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, promotion) }))
@@ -273,7 +273,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	case err = <-serveErrors:
 	case <-removal.requested:
 		if config.podUID != "" {
-			// Record that the node was a member in this Pod, so that it does not rejoin after this removal. A failure is ignored: the node then rejoins.
+			// Record that the node was a member while running in this Pod, so that it stays removed. If the write fails, the node rejoins later.
 			_ = pod.RecordService()
 		}
 		closeWatches(removalWatchClosePeriod)

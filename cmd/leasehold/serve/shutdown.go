@@ -101,7 +101,7 @@ func newDrainableStore(store httpapi.Store) *drainableStore {
 }
 
 // drainWatches marks the node as permanently not ready, and closes the open watches evenly over period, so that their clients do not all
-// reconnect at once. It closes the remaining watches immediately if waitUntilNoPeerServes returns, which it must do at the latest when its
+// reconnect at once. If waitUntilNoPeerServes returns, the remaining watches are closed immediately. That function must return when its
 // context is canceled. A second call of drainWatches does nothing.
 func (s *drainableStore) drainWatches(period time.Duration, waitUntilNoPeerServes func(context.Context)) {
 	s.mu.Lock() // goroutines.Wait must not run while Serving starts a goroutine

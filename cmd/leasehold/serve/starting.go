@@ -46,7 +46,7 @@ func (h *startupHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if apiHandler := h.apiHandler.Load(); apiHandler != nil {
 		if r.URL.Path == "/readyz" {
 			if r.URL.Query().Has("settled") && h.podDNSMayBeStale != nil && h.podDNSMayBeStale() {
-				http.Error(w, "not ready: DNS caches may still resolve this Pod's name to the IP address of the Pod that it replaced", http.StatusServiceUnavailable)
+				http.Error(w, "not ready: DNS caches may still resolve this Pod's name to the previous Pod's IP address", http.StatusServiceUnavailable)
 				return
 			}
 			h.setAvoidHeader(w.Header())
