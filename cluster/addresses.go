@@ -83,6 +83,7 @@ func distinct(candidates ...string) (all []string) {
 	return all
 }
 
+// mostLikely returns the address at which a member is most likely to be reachable, or "".
 func (a *addresses) mostLikely(id string) string {
 	if all := a.resolve(id); len(all) > 0 {
 		return all[0]

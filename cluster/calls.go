@@ -20,11 +20,11 @@ const (
 	kindReadIndex    byte = 4  // get a read index from the leader: empty -> index (8 bytes)
 	kindTransfer     byte = 5  // transfer leadership: ID of the target, or empty for any voter -> empty
 	kindMember       byte = 6  // list or change the members: memberRequest -> memberResponse
-	kindLeave        byte = 7  // notify a member of its removal: ID of its data directory, if known -> empty, once its clients are drained
+	kindLeave        byte = 7  // make a member drain its clients before its removal, then respond: its data directory ID (optional) -> empty
 	kindHash         byte = 8  // get the state hash at a log index: index (8 bytes) -> hash (8 bytes)
 	kindQuestion     byte = 9  // call Config.Answer on a member: argument of AskMembers -> result of Config.Answer
 	kindFsyncLatency byte = 10 // get the mean fsync latency of a ready member: empty -> nanoseconds (8 bytes)
-	kindSlowLeader   byte = 11 // report a slow leader: its ID or empty -> responder's last log index (8 bytes), ID of the leader it finds slow
+	kindSlowLeader   byte = 11 // exchange slow-leader reports: slow leader's ID (optional) -> last log index (8 bytes), slow leader's ID (optional)
 )
 
 // peerClient sends this node's RPCs to its peers.
@@ -65,7 +65,7 @@ func (c *peerClient) identity(ctx context.Context, peer string) (identity, error
 // unknownKind returns the error text for an RPC kind that this version does not support. Newer versions match this text: do not change it.
 func unknownKind(kind byte) string { return fmt.Sprintf("call of kind %d is not known here", kind) }
 
-// ErrNotTold means that a member's version is too old to support AskMembers. Other processes match its text.
+// ErrNotTold means that a member's version is too old to support AskMembers. Other processes match the text of this error.
 var ErrNotTold = errors.New("it runs an older version, which does not report its status to other members")
 
 var errNoResponse = errors.New("the member did not respond in time: its process may be hung, or the network may be down")

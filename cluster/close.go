@@ -41,7 +41,7 @@ func (n *Node) shutdown() error {
 	collectErr := func(err error) { errs = append(errs, err) }
 
 	n.stop()                                        // cancels n.ctx, which stops most goroutines
-	n.runRaftTask.Wait()                            // after this, no goroutine starts Raft or does the leader's work
+	n.runRaftGroup.Wait()                           // after this, no goroutine starts Raft or does the leader's work
 	n.committer.Drain(2 * n.config.ElectionTimeout) // must precede stopRaft: a stopped Raft completes no pending entry
 	_ = n.config.Listener.Close()                   // accept no more RPCs
 	if n.config.JoinListener != nil {

@@ -12,14 +12,14 @@ import (
 // first needed. It is an ordinary object that older versions can read, so creating it requires no feature level.
 var backupIDKey = fsm.Key{Resource: "cluster", Name: "id"}
 
-// ClusterID is, despite its name, the backup ID: a random ID in the names of scheduled backups that shows which cluster wrote them. It is
-// the same on all nodes, and changes only in a restore or recovery. The cluster ID, by which nodes recognize their peers, is Status.Cluster.
+// ClusterID identifies a cluster in the names of its scheduled backups, and is therefore also called the backup ID. It is random, the same on all
+// nodes, and changes only in a restore or recovery. Nodes recognize their peers by a different ID, Status.Cluster.
 type ClusterID struct {
 	Name  string // the random ID; "" if it has not been created yet
-	Since uint64 // first revision after a restore or recovery; 0 if the cluster started empty or predates backup IDs
+	Since uint64 // first revision after a restore or recovery; 0 if the cluster started empty, or under a version that had no ClusterID
 }
 
-// ClusterID returns, despite its name, the backup ID (which labels backups), not Status.Cluster. It creates the ID if needed, and fails like Propose.
+// ClusterID returns the ID that labels this cluster's backups (not Status.Cluster), and creates it if needed. Its errors are those of Propose.
 func (n *Node) ClusterID(ctx context.Context) (ClusterID, error) {
 	if id := ClusterIDOf(n.State()); id.Name != "" {
 		return id, nil
@@ -35,7 +35,7 @@ func (n *Node) ClusterID(ctx context.Context) (ClusterID, error) {
 	return id, nil
 }
 
-// ClusterIDOf returns, despite its name, the backup ID stored in state: the ID that labels a cluster's backups, not Status.Cluster.
+// ClusterIDOf returns the ID that labels a cluster's backups (not Status.Cluster), as stored in state, or the zero value if there is none.
 func ClusterIDOf(state *fsm.State) ClusterID {
 	object := state.Get(backupIDKey)
 	switch {

@@ -159,9 +159,9 @@ func (n *Node) exitOnStateMismatch(err error) {
 }
 
 // hashAt asks a peer for the hash of its state at a log index, and retries until the peer has computed it or ctx is done.
-func (l *peerClient) hashAt(ctx context.Context, peer string, index uint64) (uint64, error) {
+func (c *peerClient) hashAt(ctx context.Context, peer string, index uint64) (uint64, error) {
 	for {
-		payload, err := l.Ask(ctx, peer, kindHash, binary.BigEndian.AppendUint64(nil, index))
+		payload, err := c.Ask(ctx, peer, kindHash, binary.BigEndian.AppendUint64(nil, index))
 		if err == nil && len(payload) == 8 {
 			return binary.BigEndian.Uint64(payload), nil
 		}

@@ -38,7 +38,7 @@ type Config struct {
 	Version string
 	// Leave, unless nil, is called just before this node is removed from the cluster. It must return once clients are drained or ctx is done.
 	Leave func(ctx context.Context)
-	// Answer, unless nil, handles the requests that other members send with AskMembers.
+	// Answer, unless nil, is the handler for the application-defined requests (question) that other members send with AskMembers.
 	Answer func(ctx context.Context, question string) ([]byte, error)
 	// Seed is the restored state with which a new cluster starts, or nil for an empty cluster. Only the member that bootstraps the cluster,
 	// which has the lowest ID in Initial, may set it. Seed is ignored once the data directory belongs to a cluster.
@@ -74,7 +74,7 @@ type Config struct {
 	// is also called if Open fails.
 	Release func() error
 
-	// Meters are called with measurements of the node's work.
+	// Meters has the callbacks that receive the node's metrics.
 	Meters Meters
 	// Simulation has hooks for the simulator. It is zero in production.
 	Simulation Simulation
@@ -85,7 +85,7 @@ type Config struct {
 	Logger hclog.Logger
 
 	// ElectionTimeout is used for Raft's heartbeat, election and leader lease timeouts, and TimingOf derives the other timeouts from it.
-	// The lease is not shorter, because a stalled disk delays a follower's heartbeat responses and would depose the leader. Default 500 ms.
+	// A shorter leader lease timeout would depose the leader whenever stalled disks delay the followers' heartbeat responses. Default 500 ms.
 	ElectionTimeout time.Duration
 	// CommitTimeout is how long an idle leader waits before it sends its commit index to a follower. Default 250 ms, at most half of ElectionTimeout.
 	CommitTimeout time.Duration
@@ -109,7 +109,7 @@ type Config struct {
 	// nodes. HistoryAge is at least 75 s. Defaults 5 min and 32 MiB.
 	HistoryAge   time.Duration
 	HistoryBytes int
-	// TailEvents and TailBytes bound the history inside a snapshot. Defaults 200000 and 64 MiB.
+	// TailEvents and TailBytes limit how much recent watch history a snapshot includes, in events and in bytes. Defaults 200000 and 64 MiB.
 	TailEvents int
 	TailBytes  int
 }
@@ -144,7 +144,7 @@ func (c *Config) Validate() error {
 	if lowest := lowestID(c.Initial); c.Seed != nil && lowest == "" {
 		require(false, "the data directory contains restored data, which starts a new cluster: set --initial-cluster")
 	} else if c.Seed != nil && lowest != c.ID {
-		require(false, "only %q forms the cluster, because it is the initial member with the lowest ID. Restore the data there, not on %q", lowest, c.ID)
+		require(false, "only %q forms the cluster, because it is the initial member with the lowest ID. Restore the data on %[1]q, not on %[2]q", lowest, c.ID)
 	}
 	if c.Transport != nil {
 		local := string(c.Transport.LocalAddr())

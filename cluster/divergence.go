@@ -32,7 +32,7 @@ func (n *Node) committedLog() lineage.History {
 	return lineage.History{Log: n.stores.Log, End: end}
 }
 
-// fullCommittedLog is like committedLog, but also knows the terms of compacted entries. It locks the state machine, so AppendEntries must not call it.
+// fullCommittedLog is like committedLog, but also knows the terms of compacted entries. It takes the state machine's lock: never call it in AppendEntries.
 func (n *Node) fullCommittedLog() lineage.History {
 	h := lineage.History{Log: n.stores.Log, End: n.appliedAtStart, Terms: lineage.TermsOf(n.machine)}
 	if h.Terms.Applied.Index >= h.End.Index {
@@ -108,8 +108,8 @@ func (p *peers) filterRPC(call raft.WithRPCHeader, currentTerm func() uint64) er
 			p.EndAbstention()
 		}
 	case *raft.InstallSnapshotRequest:
-		// Only the sender knows whether its snapshot includes this node's committed entries, so probe it. Versions up to v0.3.1 (Process is
-		// empty) cannot say.
+		// Only the sender knows whether its snapshot includes this node's committed entries, so probe the sender. Skip senders with a version
+		// up to v0.3.1 (Process is empty), which do not report that.
 		if sender := p.LastContact(from); committedLog.End.Index > 0 && sender.Process != "" {
 			ctx, cancel := context.WithTimeout(n.ctx, TimingOf(n.config.ElectionTimeout).Call) // the sender's call must not time out meanwhile
 			n.prober.probe(ctx, from, sender.Incarnation, n.addresses.resolve(from))
@@ -126,7 +126,7 @@ func (p *peers) filterRPC(call raft.WithRPCHeader, currentTerm func() uint64) er
 	return p.Disconnected(from)
 }
 
-// checkCandidate denies a vote if the candidate lacks an entry that another member has applied. Raft alone would grant it if this node lacks the entry too.
+// checkCandidate denies a vote if the candidate lacks an entry that another member has applied. Raft itself checks only against this node's log.
 func (p *peers) checkCandidate(candidate lineage.Point) error {
 	n := p.node
 	if candidate.Index == 0 || candidate.Before(n.committedLog().End) { // Raft itself rejects this candidate, and sends it the current term

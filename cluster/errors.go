@@ -49,7 +49,7 @@ var errIncarnationRejected = errors.New("this node's ID is registered with a dif
 // errFormerClusterData says that a new cluster cannot start from a restored state, because a node still has the former cluster's data.
 var errFormerClusterData = errors.New("see \"After a restore\" in docs/operations/troubleshooting.md")
 
-// errJoinNotStored is the response to purposeCheckJoin that lets the node proceed: it must persist Config.Join and then send the real join request.
+// errJoinNotStored is the positive response to a dry run of a join (purposeCheckJoin). The joining node then persists Config.Join, and joins.
 var errJoinNotStored = errors.New("the joining node must first store its --join addresses")
 
 // errMustTransferFirst says that a leader cannot remove itself, and must first transfer leadership.

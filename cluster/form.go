@@ -27,8 +27,8 @@ func (n *Node) loadBootstrapRecord() error {
 	return loadJSON(n.stores.Stable, raftstore.KeyForming, &n.bootstrapRecord.incarnations)
 }
 
-// bootstrapOrJoin blocks until a node with an empty data directory may start Raft: it has bootstrapped or joined a cluster, or another node
-// has bootstrapped one that includes it. It returns ErrWiped if the cluster has a different data directory on record for the node's ID.
+// bootstrapOrJoin runs on a node with an empty data directory. It blocks until this node has bootstrapped or joined a cluster, or another node has
+// bootstrapped a cluster that includes this node. It returns ErrWiped if the cluster has a different data directory on record for this node's ID.
 func (n *Node) bootstrapOrJoin(ctx context.Context) error {
 	if n.admissionIndex.Load() != 0 && n.config.Seed == nil { // the node joined a cluster before a restart, and must not join a second one
 		return nil
@@ -94,7 +94,7 @@ func (n *Node) bootstrapOrJoin(ctx context.Context) error {
 }
 
 // blockIfAlreadyMember keeps a node that has lost its data from bootstrapping a second, single-node cluster. Such a node has no peer to ask, so
-// it waits for its cluster to dial it, which happens at least every two election timeouts. If a cluster does, the call blocks until ctx is done.
+// it waits to be dialed: its cluster would dial at least every two election timeouts. If a cluster does, the call blocks until ctx is done.
 func (n *Node) blockIfAlreadyMember(ctx context.Context) error {
 	n.waitForOtherClusters(ctx)
 	return n.blockIfClaimed(ctx, "the data directory is empty, but %s expects this node to be a member of its cluster: check that the data volume is mounted. "+
@@ -113,8 +113,8 @@ func (n *Node) waitForOtherClusters(ctx context.Context) {
 	}
 }
 
-// blockIfClaimed blocks until ctx is done if another node (the claimant) is known to have a cluster or data that a bootstrap by this node
-// would conflict with. It first logs format, with the claimant's name for %s. If there is no such node, it returns at once.
+// blockIfClaimed returns at once unless there is a claimant: another node whose cluster or data would conflict with a bootstrap by this node.
+// If there is one, it logs format with the claimant's name for %s, and blocks until ctx is done.
 func (n *Node) blockIfClaimed(ctx context.Context, format string) error {
 	claimant := n.peers.Record().Claimant
 	if claimant == "" {
@@ -142,7 +142,7 @@ func (n *Node) confirmWiped(ctx context.Context, rejection error) error {
 }
 
 // surveyInitialMembers asks all other initial members for their identity. alreadyMember reports that one of them belongs to a cluster
-// with this node's data directory. Otherwise, if err is nil, all members are empty, and incarnations has the ID of each one's data directory.
+// with this node's data directory. Otherwise, if err is nil, all data directories are empty, and incarnations has their IDs by member ID.
 func (n *Node) surveyInitialMembers(ctx context.Context) (incarnations map[string]string, alreadyMember bool, err error) {
 	type result struct {
 		id  identity

@@ -55,7 +55,7 @@ type identity struct {
 	Restored    bool   `json:"restored,omitempty"` // the responder is about to bootstrap a cluster from a restored state
 	Known       string `json:"known"`              // the ID of the caller's data directory according to the responder, or ""
 
-	Forming map[string]string `json:"forming,omitempty"` // the initial members' data directory IDs, if the responder bootstrapped the cluster
+	Forming map[string]string `json:"forming,omitempty"` // node ID -> data directory ID of the members with which the responder formed the cluster, or nil
 
 	Level     uint64            `json:"level,omitempty"` // the highest feature level that the responder supports; 0 means fsm.LevelFirst
 	Version   string            `json:"version,omitempty"`
@@ -82,7 +82,7 @@ func (g helloExchanger) Greeted(peer string, resp []byte) error {
 	}
 	switch {
 	case peerHello.Wiped:
-		g.node.incarnationRejected.Store(true)
+		g.node.directoryIDRejected.Store(true)
 		g.node.recordRejectingMember(peerHello.ID, peerHello.Incarnation)
 		return fmt.Errorf("%s rejected the connection: %w", peer, errIncarnationRejected)
 	case peerHello.Refusal != "":
@@ -177,9 +177,8 @@ func encodeJSON(v any) []byte {
 	return data
 }
 
-// bootstrapRecord has the data directory IDs (incarnations) of all initial members. The bootstrapping member persists them before it
-// creates the cluster, and reuses them after a crash. It could not collect them again: it accepts only empty members, and the others may
-// have started Raft by then.
+// bootstrapRecord has the data directory IDs (incarnations) of all initial members. The bootstrapping member persists them before it creates the
+// cluster, and reuses them after a crash. Collecting the IDs again could fail: that requires all members to be empty, and some may have started Raft.
 type bootstrapRecord struct {
 	mu           sync.Mutex // guards incarnations
 	incarnations map[string]string
@@ -192,7 +191,7 @@ func (f *bootstrapRecord) known() map[string]string {
 	return f.incarnations
 }
 
-// recordRejectingMember records a member that has kept this node from starting, by writing the members file unless it exists. If the data
+// recordRejectingMember writes a member that has kept this node from starting to the members file, unless that file exists. If the data
 // directory is otherwise empty, `leasehold repair` needs this file to identify the cluster that the node belongs to.
 func (n *Node) recordRejectingMember(memberID, incarnation string) {
 	if n.config.Dir == "" || incarnation == "" || durable.Exists(filepath.Join(n.config.Dir, datadir.MembersFile)) {

@@ -44,7 +44,7 @@ func (n *Node) joinCluster(ctx context.Context) error {
 		}
 		if n.joinAddressesDropped {
 			errs = append(errs, errors.New("the other addresses in --join are ignored, because the cluster that was contacted first may already have added this node. "+
-				"To use the other addresses, remove this node from that cluster if it is listed there, and start the node with a new, empty data directory"))
+				"To use the other addresses, remove this node from that cluster's members (if listed), and start the node with a new, empty data directory"))
 		}
 		err := fmt.Errorf("waiting to join: %w", errors.Join(errs...))
 		if err.Error() != lastLogged {

@@ -93,8 +93,8 @@ func (n *Node) startLeading(ctx context.Context) (stopLeading func()) {
 // prepareToLead makes a newly elected leader ready for proposals. It first applies a command of its own term, because until then the state
 // machine may lack acknowledged entries of earlier terms. In a new cluster it then commits the members, which must precede all other commands.
 func (n *Node) prepareToLead(ctx context.Context) error {
-	stopRejectingQueued := n.rejectQueuedCommands(ctx)
-	defer stopRejectingQueued()
+	stopRejectingCommands := n.rejectQueuedCommands(ctx)
+	defer stopRejectingCommands()
 	index, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpReady})
 	if err != nil {
 		return err
@@ -112,14 +112,14 @@ func (n *Node) prepareToLead(ctx context.Context) error {
 	if _, err := n.committer.Commit(ctx, lineage.ClusterCommand(newClusterID(n.memberIncarnations())), lineage.TermCommand(termStart)); err != nil {
 		return err
 	}
-	// Lower the watch history's size limit now: a new or restored cluster starts with the default limit, and large writes could fill that
-	// before compact runs.
+	// Lower the watch history's size limit now: a new or restored cluster starts with the default limit, and large writes could grow
+	// the history to that size before the first periodic compaction.
 	if limit := uint64(n.config.HistoryBytes); n.History().Limit() > limit {
 		if _, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpCompact, HistoryBytes: limit}); err != nil {
 			return err
 		}
 	}
-	stopRejectingQueued()
+	stopRejectingCommands()
 	n.lifecycle.lead(&leaderTerm{number: entry.Term, ctx: ctx})
 	n.committer.Lead(ctx, entry.Term)
 	n.logger.Info("leading", "term", entry.Term)

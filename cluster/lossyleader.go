@@ -19,7 +19,7 @@ type leaderLink struct {
 
 	mu               sync.Mutex    // guards what follows
 	lastCallDuration time.Duration // duration of the latest read index RPC
-	slowLeader       string        // ID of the leader if it responds to this node much slower than a majority does, or ""
+	slowLeader       string        // the leader's ID if RPCs to the leader take much longer than RPCs to a majority, or ""
 	lastPeerReport   time.Time     // when this node last started measuring RPC latencies because another member reported a slow leader
 }
 
@@ -112,7 +112,7 @@ func (n *Node) isBestCandidate(leader string, ownLastIndex uint64, responses map
 	})
 }
 
-// formsMajorityWith reports whether this node is a voter, and forms a majority with the other voters for which counts returns true.
+// formsMajorityWith reports whether this node is a voter, and forms a majority with the other voters for which include returns true.
 func (n *Node) formsMajorityWith(include func(id string) bool) bool {
 	voters, self := raftnet.Voters(n.raft()), raft.ServerID(n.config.ID)
 	count := 0

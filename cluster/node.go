@@ -53,7 +53,7 @@ type Node struct {
 	port             io.Closer     // the peer port; nil if the caller of Open supplies the connections
 	memberChangeLock chan struct{} // a mutex (capacity 1) that the leader holds while it changes the members
 
-	rejectedJoins        *quietlog.Refusals
+	rejectedJoins        *quietlog.Refusals // rate-limited log of rejected join requests
 	reconfiguration      reconfiguration
 	joinAddressesStored  bool          // Config.Join is in the stable store; accessed only during startup, so it needs no lock
 	joinAddressesDropped bool          // Config.Join had addresses that an earlier join attempt did not use, and they are ignored
@@ -66,15 +66,15 @@ type Node struct {
 	membersAtStart datadir.Members
 	appliedAtStart lineage.Point
 
-	incarnationRejected atomic.Bool // a member has another data directory on record for this node, which triggers a membership check
+	directoryIDRejected atomic.Bool // a member has rejected this node's data directory ID; makes watchMembership run a check
 	recordRejectionOnce sync.Once   // several members may reject this node at once; recordRejectingMember records the first
 
 	// ctx is canceled when the node stops. tasks tracks the goroutines that exit with it.
 	ctx   context.Context
 	stop  context.CancelFunc
 	tasks sync.WaitGroup
-	// runRaftTask tracks the runRaft goroutine, the only one that starts Raft and the leader's work. shutdown waits for it before it stops Raft.
-	runRaftTask sync.WaitGroup
+	// runRaftGroup tracks the runRaft goroutine, the only one that starts Raft and the leader's work. shutdown waits for it before stopping Raft.
+	runRaftGroup sync.WaitGroup
 }
 
 // raft returns the Raft instance, or nil until the node belongs to a cluster and has started Raft.

@@ -41,7 +41,7 @@ func Restore(dir, id string, initial map[string]string, state *fsm.State, revisi
 	if err := checkIsBootstrapMember(id, initial); err != nil {
 		return err
 	}
-	return datadir.Restore(dir, origin{}.attachTo(state, revision), revision, manifest)
+	return datadir.Restore(dir, recoveryOrigin{}.attachTo(state, revision), revision, manifest)
 }
 
 func checkIsBootstrapMember(id string, initial map[string]string) error {
@@ -64,7 +64,7 @@ func Salvage(dir string, logger hclog.Logger) (*fsm.State, error) {
 type repair = datadir.Repair
 
 // Repair is the repair of a stopped node's data directory, which this process has locked. BeginRepair diagnoses the directory, and Empty
-// moves its contents aside, so that the node rejoins as a new member at its next start. That is safe only after the cluster has removed the
+// moves its contents aside, so that the node rejoins as a new member at its next start. Empty is safe only after the cluster has removed the
 // node, because the node forgets votes and log acknowledgements on which the other members may rely.
 type Repair struct{ *repair }
 

@@ -20,7 +20,7 @@ type prober struct {
 	node *Node
 
 	mu               sync.Mutex           // guards what follows
-	suspendedBy      map[string]query     // by sender ID: the incoming probes that made this node suspend serving
+	suspendingProbes map[string]query     // by sender ID: the incoming probes that made this node suspend serving
 	otherClusterSeen map[string]time.Time // by address: when watchFormerAddresses last found another cluster there
 }
 
@@ -46,7 +46,7 @@ func (p *prober) contactMembers(ctx context.Context) {
 		}
 		n.tasks.Go(func() { p.probeFormerMembers(ctx) })
 		p.mu.Lock()
-		for _, req := range p.suspendedBy {
+		for _, req := range p.suspendingProbes {
 			n.tasks.Go(func() { p.probeSender(ctx, req) })
 		}
 		p.mu.Unlock()
@@ -70,6 +70,7 @@ func (p *prober) hasUnresponsiveMember() bool {
 	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return !responding[s.ID] })
 }
 
+// contactMember probes one member, and fetches the peer addresses that the member knows.
 func (p *prober) contactMember(ctx context.Context, id string) {
 	n := p.node
 	var wg sync.WaitGroup
@@ -114,7 +115,7 @@ func (p *prober) probe(ctx context.Context, id, incarnation string, addresses []
 	resp, address := p.locate(ctx, id, incarnation, addresses, req)
 	if address == "" {
 		if n.inConfiguration(id) {
-			n.peers.stopIfReplacedBy(resp) // checks only the member's most likely address: a test restore may be using one of its older addresses
+			n.peers.stopIfReplacedBy(resp) // checks only the member's most likely address, because a test restore may be using an older one
 		}
 		if untrusted := resp.untrusted; untrusted != nil && untrusted.Incarnation == incarnation { // ignore a revoked member's response, but ask it to probe this node
 			req.purposeFlags = purposeReportConflict.flags()
@@ -198,12 +199,12 @@ func (p *prober) handleProbe(ctx context.Context, req query) {
 	if n.peers.checkMayServe() != nil {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.suspendedBy[req.ID] = req
+		p.suspendingProbes[req.ID] = req
 	}
 }
 
 // probeSender probes the sender of req, which need not be a known member. If that sender made this node suspend serving, contactMembers repeats
-// the probe to renew the suspension: the sender stops probing once its cluster has removed this node, although it still serves clients.
+// the probe to renew the suspension. That is needed because the sender's cluster keeps serving clients, but stops probing once it has removed this node.
 func (p *prober) probeSender(ctx context.Context, req query) {
 	n := p.node
 	addresses := distinct(append(n.addresses.resolve(req.ID), req.Address)...)

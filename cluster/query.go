@@ -75,7 +75,7 @@ type query struct {
 
 	// Versions up to v0.3.1 ignore the fields below.
 	Cluster   string        `json:"cluster,omitempty"`
-	Committed lineage.Point `json:"committed,omitzero"`
+	Committed lineage.Point `json:"committed,omitzero"`  // the last entry that the sender knows to be committed
 	Peer      string        `json:"peer,omitempty"`      // in a probe: the ID that the sender expects the receiver to have
 	Directory string        `json:"directory,omitempty"` // in a probe: the data directory ID that the sender expects the receiver to have
 	Led       bool          `json:"led,omitempty"`       // the sender has a leader and may serve; not sent up to v0.4.0
@@ -91,23 +91,23 @@ type response struct {
 	Incarnation string            `json:"incarnation,omitempty"` // the ID of the responder's data directory
 	Revision    uint64            `json:"revision,omitempty"`    // the responder's current revision; versions up to v0.3.1 need it
 	Addresses   map[string]string `json:"addresses,omitempty"`   // after a successful join: the members' peer addresses
-	Admission   uint64            `json:"admission,omitempty"`   // after a join: the log index to reach before campaigning; 0 for a voter, and up to v0.3.0
+	Admission   uint64            `json:"admission,omitempty"`   // after a join: the log index to reach before campaigning; 0 for a voter; not sent up to v0.3.0
 	Refusal     string            `json:"refusal,omitempty"`     // the error message, if the query was rejected
 	Code        string            `json:"code,omitempty"`        // the error's key in errorsByCode, if it has one
 
 	// The remaining fields describe the responder. Versions up to v0.3.1 do not send them.
 	Cluster   string           `json:"cluster,omitempty"`
-	Process   string           `json:"process,omitempty"`
+	Process   string           `json:"process,omitempty"` // random ID of the responder's process
 	Address   string           `json:"address,omitempty"`
-	Committed lineage.Point    `json:"committed,omitzero"`
+	Committed lineage.Point    `json:"committed,omitzero"` // the last entry that the responder knows to be committed
 	Relation  lineage.Relation `json:"relation,omitempty"` // whether the responder's committed log matches or conflicts with the sender's
 	Voters    []string         `json:"voters,omitempty"`   // the Raft addresses of the responder's voters; empty if it knows no leader
 
 	// Versions up to v0.4.0 do not send the fields below.
-	LogEnd     lineage.Point `json:"logEnd,omitzero"`
-	Since      uint64        `json:"since,omitempty"` // Since, Replaces and Started describe the restore or recovery that created the cluster, if any
-	Replaces   []string      `json:"replaces,omitempty"`
-	Started    int64         `json:"started,omitempty"`
+	LogEnd     lineage.Point `json:"logEnd,omitzero"`      // the last log entry, committed or not; the last applied entry if Reverted is set
+	Since      uint64        `json:"since,omitempty"`      // the cluster's first revision, if a restore or recovery created it
+	Replaces   []string      `json:"replaces,omitempty"`   // IDs of the clusters that the restore or recovery replaced
+	Started    int64         `json:"started,omitempty"`    // start time of a restored or recovered single-node cluster, in Unix microseconds
 	ReplacedBy string        `json:"replacedBy,omitempty"` // ID of the cluster that has replaced the responder's, if any
 	Reverted   bool          `json:"reverted,omitempty"`   // the responder has lost log entries that it wrote as leader
 	Suspends   bool          `json:"suspends,omitempty"`   // the responder bootstrapped alone, and stops serving if another cluster lists it as a member
@@ -129,9 +129,9 @@ func (r response) revocationErr() error {
 	return fmt.Errorf("%s rejects this node: %s", r.ID, r.Revoked)
 }
 
-func (n *Node) newQuery(to queryPurpose) query {
+func (n *Node) newQuery(purpose queryPurpose) query {
 	return query{
-		Version: helloVersion, ID: n.config.ID, Incarnation: n.config.Incarnation, Address: n.config.Advertise, purposeFlags: to.flags(),
+		Version: helloVersion, ID: n.config.ID, Incarnation: n.config.Incarnation, Address: n.config.Advertise, purposeFlags: purpose.flags(),
 		Level: fsm.LevelNewest, Nonvoter: n.config.JoinAsNonvoter, Cluster: n.peers.clusterID(), Committed: n.fullCommittedLog().Tip(),
 		Led: !n.leaderless() && n.peers.Replaced() == nil,
 	}

@@ -107,7 +107,7 @@ func (n *Node) readIndex(ctx context.Context, leader string) (uint64, error) {
 //     for another leader.
 func (n *Node) runReadIndexRound() (uint64, error) {
 	term := n.lifecycle.load().term
-	if seeded.ReadBeforeNoop && term == nil && n.hasBeenElected() {
+	if seeded.ReadBeforeNoop && term == nil && n.isRaftLeader() {
 		return n.raft().CommitIndex(), nil
 	}
 	if term == nil {
@@ -124,7 +124,7 @@ func (n *Node) runReadIndexRound() (uint64, error) {
 	ctx, cancel := context.WithTimeout(term.ctx, n.timing.Call)
 	defer cancel()
 	if seeded.ReadVerifyLeader {
-		return n.verifiedByRaft(ctx, index)
+		return n.readIndexViaVerifyLeader(ctx, index)
 	}
 	self := raft.ServerID(n.config.ID)
 	var probeTimer *time.Timer

@@ -24,7 +24,7 @@ type readiness struct {
 	readyUntil  time.Time     // when readiness expires, unless another read barrier succeeds
 	reason      error         // why the last read barrier failed, nil if it succeeded
 	slowDiskErr error         // set while a slow disk keeps this node unready
-	serving     chan struct{} // closed when watches must close; replaced by an open channel once the node recovers
+	serving     chan struct{} // closed to terminate all watches; replaced by a new channel once the node recovers
 	servingOpen bool          // the serving channel has not been closed
 	stopped     bool
 }
@@ -55,8 +55,8 @@ func (n *Node) Ready() error {
 	return nil
 }
 
-// Serving returns a channel that is closed when watches must close: once no read barrier has succeeded for Timing.WatchFor, or the node
-// stops. Ready fails sooner, but watches stay open so that they survive a long election.
+// Serving returns a channel that is closed when all watches must be terminated: after Timing.WatchFor without a successful read barrier, or when
+// the node stops. Ready fails sooner, but watches stay open so that they survive a long election.
 func (n *Node) Serving() <-chan struct{} {
 	n.readiness.mu.Lock()
 	defer n.readiness.mu.Unlock()

@@ -22,21 +22,22 @@ type Recovery struct {
 	// Node is the stopped node's configuration, and must have ID, Dir, Initial and Logger. Node.Join may list more addresses of the old
 	// cluster's members. InPlace and Rejoin also use Revoked, DialPeer, Certificate and Roots.
 	Node Directory
-	// InPlace reuses the node's directory: it moves the data aside, and the node starts a single-node cluster. Otherwise Restore's conditions apply.
+	// InPlace reuses the node's directory: the old data is moved aside, and the node starts a single-node cluster. If InPlace is false, the
+	// directory must be missing or empty, and the node must be the initial member with the lowest ID.
 	InPlace bool
-	// Force continues even if the other members' responses show that writes could be lost. Without InPlace, it skips all checks of the
-	// former members.
+	// Force continues even if responses from the old cluster's members show that writes could be lost. If InPlace is false, Force skips all
+	// checks of those members.
 	Force bool
 	// RevisionBump is added to the recovered revision. If it is 0, the new cluster's first revision is its start time, in Unix microseconds.
 	RevisionBump uint64
-	// Source, with InPlace, is a data directory that FromData recovers from instead of the node's own.
+	// Source is a data directory that FromData reads instead of the node's own. It applies only with InPlace.
 	Source string
 	// Abandon makes Rejoin discard a restored or recovered cluster, and return the node to the old cluster. If the old cluster still lists
-	// the node as a member, the caller must remove it there before it can join.
+	// the node as a member, the caller must remove that member before the node can join.
 	Abandon bool
-	// Members, with Abandon, are the old cluster's members as the caller sees them. If set, Rejoin fails if it finds a different cluster.
+	// Members optionally lists the old cluster's members, for Abandon. Rejoin then fails if the cluster that it finds is a different one.
 	Members []MemberStatus
-	// Check makes Rejoin a dry run, which also works while the node runs. It then takes peer addresses only from Node, not from the directory.
+	// Check makes Rejoin a dry run. If the node is running, the dry run takes peer addresses only from Node, not from the data directory.
 	Check bool
 }
 
@@ -44,7 +45,7 @@ type Recovery struct {
 type RecoveryResult struct {
 	Objects  int
 	Revision uint64   // lower bound for the new cluster's first revision
-	Kept     string   // path of the old data, "" if none was moved
+	Kept     string   // directory to which the old data was moved; "" if none was moved
 	Notes    []string // warnings to show to the operator
 }
 
@@ -58,7 +59,7 @@ func (r Recovery) FromData(ctx context.Context, dir string, manifest backup.Mani
 	if err != nil {
 		return RecoveryResult{}, err
 	}
-	o := origin{Replaces: trust.Ancestry(generationIn(data))}
+	o := recoveryOrigin{Replaces: trust.Ancestry(generationIn(data))}
 	if r.checksOldMembersAtStart() {
 		o.Alone, o.LogEnd, o.Place, o.Others = true, data.LogEnd, formerAddressIn(data, r.Node.ID), otherAddresses(r.Node, data)
 		o.Others = slices.DeleteFunc(distinct(append(o.Others, o.Place)...), func(address string) bool { return address == r.Node.Initial[r.Node.ID] })
@@ -78,13 +79,13 @@ func (r Recovery) salvage(dir string) (datadir.Contents, error) {
 // checksOldMembersAtStart reports whether a node recovered without InPlace must verify at its first start that the old cluster is not serving.
 func (r Recovery) checksOldMembersAtStart() bool { return len(r.Node.Initial) == 1 && !r.Force }
 
-// FromBackup prepares a new cluster from a backup. Only with InPlace or Node.Join does the new cluster record which cluster it replaces,
-// which makes old nodes stop when they reach it. An error wraps ErrRefused if Force would override it.
+// FromBackup prepares a new cluster from a backup. The new cluster records which cluster it replaces only if InPlace or Node.Join is set.
+// That record makes old nodes stop when they reach the new cluster. An error wraps ErrRefused if Force would override it.
 func (r Recovery) FromBackup(ctx context.Context, state *fsm.State, manifest backup.Manifest) (RecoveryResult, error) {
 	if !r.InPlace {
-		var o origin
+		var o recoveryOrigin
 		if len(r.Node.Join) > 0 && r.checksOldMembersAtStart() {
-			o = origin{Alone: true, Others: distinct(r.Node.Join...), Replaces: distinct(strings.Split(manifest.Ancestry, ",")...)}
+			o = recoveryOrigin{Alone: true, Others: distinct(r.Node.Join...), Replaces: distinct(strings.Split(manifest.Ancestry, ",")...)}
 			if manifest.Ancestry == "" { // a backup of a version up to v0.4.0
 				o.Replaces = distinct(manifest.Cluster, trust.Unidentified)
 			}
@@ -97,7 +98,7 @@ func (r Recovery) FromBackup(ctx context.Context, state *fsm.State, manifest bac
 	return r.prepareInPlace(ctx, state, manifest)
 }
 
-func (r Recovery) prepareNewDirectory(ctx context.Context, state *fsm.State, o origin, manifest backup.Manifest) (RecoveryResult, error) {
+func (r Recovery) prepareNewDirectory(ctx context.Context, state *fsm.State, o recoveryOrigin, manifest backup.Manifest) (RecoveryResult, error) {
 	result, err := r.chooseRevision(state, 0, manifest.Saved, time.Now())
 	if err := cmp.Or(checkIsBootstrapMember(r.Node.ID, r.Node.Initial), err); err != nil {
 		return result, err
@@ -139,7 +140,7 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 		return result, err
 	}
 	now, safetyErr, notes := time.Now(), survey.checkNoClusterServes(), survey.failures
-	o := origin{Prepared: now.UTC(), Others: survey.addresses, Alone: true, Clock: r.RevisionBump == 0}
+	o := recoveryOrigin{Prepared: now.UTC(), Others: survey.addresses, Alone: true, Clock: r.RevisionBump == 0}
 	o.Blind, o.Place = dir.Prepared && previousOrigin.Blind, formerAddress
 	replacedClusters, highestRevision := []trust.Generation{generationIn(dir.Contents)}, uint64(0)
 	if dir.State != nil {
@@ -160,17 +161,17 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 		state, o.LogEnd, clusterIDKnown = dir.State, dir.LogEnd, dir.Cluster != ""
 		safetyErr = errors.Join(safetyErr, survey.checkNoWritesLost(r.Node.ID, dir.Contents), datadir.NotDiffering(r.Node.Dir))
 	} else {
-		backupClusters := cmp.Or(manifest.Ancestry, manifest.Cluster)
-		ownClusters := distinct(append(trust.Ancestry(replacedClusters...), replacedClusters[0].BackupID)...)
-		ownClusters = slices.DeleteFunc(ownClusters, func(id string) bool { return id == trust.Unidentified })
+		backupAncestry := cmp.Or(manifest.Ancestry, manifest.Cluster)
+		directoryAncestry := distinct(append(trust.Ancestry(replacedClusters...), replacedClusters[0].BackupID)...)
+		directoryAncestry = slices.DeleteFunc(directoryAncestry, func(id string) bool { return id == trust.Unidentified })
 		// If the directory is not from the backup's cluster, or from one related to it by a restore or recovery, its member list says
 		// nothing about where the backup's cluster may still be running.
-		o.Blind = o.Blind || !slices.ContainsFunc(strings.Split(backupClusters, ","), func(id string) bool { return slices.Contains(ownClusters, id) })
+		o.Blind = o.Blind || !slices.ContainsFunc(strings.Split(backupAncestry, ","), func(id string) bool { return slices.Contains(directoryAncestry, id) })
 		clusterIDKnown = manifest.Ancestry != "" || !o.Blind && dir.Cluster != ""
-		if backupClusters == "" && dir.Cluster == "" {
+		if backupAncestry == "" && dir.Cluster == "" {
 			notes = append(notes, unknownClusterWarning)
 		}
-		replacedClusters = append(replacedClusters, trust.Generation{Replaces: strings.Split(backupClusters, ",")})
+		replacedClusters = append(replacedClusters, trust.Generation{Replaces: strings.Split(backupAncestry, ",")})
 	}
 	if !clusterIDKnown { // record an unknown predecessor, so that two nodes that were restored separately still detect each other
 		replacedClusters = append(replacedClusters, trust.Generation{Replaces: []string{trust.Unidentified}})
@@ -182,7 +183,7 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 	}
 	o.Replaces = trust.Ancestry(replacedClusters...)
 	for _, other := range survey.responses {
-		// Do not list a wiped member's cluster as replaced: it would never notice, and must be told to suspend serving instead.
+		// Do not list the cluster that a wiped member has bootstrapped as replaced. That member would never notice, and must be suspended instead.
 		if highestRevision = max(highestRevision, other.Revision); !o.looksLikeWipedMember(other.response, o.Place) {
 			replacedClusters = append(replacedClusters, trust.Generation{Replaces: []string{other.Cluster}})
 		}
@@ -244,7 +245,7 @@ func (r Recovery) sharesAddressWith(data datadir.Contents) bool {
 }
 
 const (
-	// fallbackBump is added to the old cluster's revision if that is too high for the clock (in microseconds) to serve as the first revision.
+	// fallbackBump is added to the old cluster's revision if that revision is ahead of the Unix time in microseconds, the usual first revision.
 	fallbackBump = 1_000_000_000
 	maxRevision  = 1 << 62
 	// maxClockSkew is how far a backup's timestamp may be ahead of the local clock without a warning.
@@ -343,8 +344,8 @@ func generationIn(data datadir.Contents) trust.Generation {
 	return generationOf(data.Cluster, data.State)
 }
 
-// formerAddressIn returns the peer address that node id had in the cluster that data comes from. If that is itself a recovered cluster with
-// one node, it returns the address from before that recovery, so that a repeated test recovery is not mistaken for a real one.
+// formerAddressIn returns the peer address of node id according to data. If data belongs to a recovered cluster with one node, the result is
+// the address from before that recovery, so that a repeated test recovery is not mistaken for a real one.
 func formerAddressIn(data datadir.Contents, id string) string {
 	if previousOrigin := originOf(data.State); previousOrigin.Alone && len(data.Servers) <= 1 {
 		return previousOrigin.Place

@@ -36,7 +36,7 @@ func TestNoSequenceOfRestoresLowersTheRevision(t *testing.T) {
 		result, err := Recovery{}.chooseRevision(backup, 0, now, now)
 		require.NoError(t, err)
 		require.Empty(t, result.Notes)
-		prepared = append(prepared, stateAt(t, origin{Clock: true}.attachTo(backup, result.Revision), result.Revision))
+		prepared = append(prepared, stateAt(t, recoveryOrigin{Clock: true}.attachTo(backup, result.Revision), result.Revision))
 
 		state, revision := initialState(prepared[random.IntN(len(prepared))], "", now)
 		require.Greater(t, revision, highest)
@@ -73,7 +73,7 @@ func TestTheFirstRevisionWithAWrongClockOrAnExplicitBump(t *testing.T) {
 func TestAStoredDrillRemainsOneUntilItTakesItsOriginalsAddress(t *testing.T) {
 	stored, err := os.ReadFile("testdata/drill-origin.json")
 	require.NoError(t, err)
-	var o origin
+	var o recoveryOrigin
 	require.NoError(t, json.Unmarshal(stored, &o))
 	assert.True(t, o.isTestRecovery("clone3:7543", "clone1:7543"))
 	assert.False(t, o.isTestRecovery("host3:7543"))
@@ -94,7 +94,7 @@ func TestOnlyAServingNodeOfARelatedClusterIsAnOriginal(t *testing.T) {
 		"without volume": {response{Cluster: "new", Voters: led}, ""},
 		"unidentified":   {response{Cluster: "new", Replaces: []string{"?"}, Voters: led}, ""},
 	} {
-		survey := memberSurvey{sameID: []surveyResponse{{response: c.found, address: "host"}}}
+		survey := memberSurvey{sameIDResponses: []surveyResponse{{response: c.found, address: "host"}}}
 		assert.Equal(t, c.want, survey.findOriginalNode([]string{"old", "?"}), name)
 	}
 }
@@ -118,7 +118,7 @@ func TestANodeThatReportsALeaderOrASuccessorObjectsToARecovery(t *testing.T) {
 }
 
 func TestANodeGivesUpItsDataOnlyForOneOtherCluster(t *testing.T) {
-	restored := origin{Replaces: []string{"older"}}.attachTo(fsm.New(fsm.Options{}).State(), 5)
+	restored := recoveryOrigin{Replaces: []string{"older"}}.attachTo(fsm.New(fsm.Options{}).State(), 5)
 	dir := &datadir.Replacement{Contents: datadir.Contents{Cluster: "own", State: restored}}
 	for name, c := range map[string]struct {
 		clusters        []string

@@ -43,7 +43,7 @@ func (n *Node) watchMembership(ctx context.Context) {
 		if !n.leaderless() {
 			waitingSince = time.Now()
 		}
-		if !n.incarnationRejected.Swap(false) && time.Since(waitingSince) < timeout && (n.inConfiguration(n.config.ID) || len(n.servers()) == 0) {
+		if !n.directoryIDRejected.Swap(false) && time.Since(waitingSince) < timeout && (n.inConfiguration(n.config.ID) || len(n.servers()) == 0) {
 			continue
 		}
 		waitingSince = time.Now()
@@ -71,7 +71,7 @@ func (n *Node) leaderless() bool {
 }
 
 // askWhetherMember asks the other members whether this node still belongs to the cluster. It returns ErrNotMember or ErrWiped only if a
-// quorum confirms that, errFormerClusterData if there is no such verdict but a member is starting from restored data, and otherwise nil.
+// quorum confirms the error. Without a verdict, it returns errFormerClusterData if a member is starting from restored data. Otherwise it returns nil.
 func (n *Node) askWhetherMember(ctx context.Context) error {
 	if n.config.JoinDial == nil {
 		return nil
@@ -104,7 +104,7 @@ func (n *Node) askWhetherMember(ctx context.Context) error {
 }
 
 // trustsMembershipResponse reports whether the response to a membership check is reliable: the responder belongs to this node's cluster,
-// and has committed the log at least up to the index applied. A node without data trusts any responder.
+// and its committed log reaches this node's applied index. A node without data trusts any responder.
 func (n *Node) trustsMembershipResponse(resp response, applied uint64) bool {
 	switch {
 	case n.raft() == nil:

@@ -13,8 +13,8 @@ import (
 // This file has the longer parts of the deliberate bugs that package fsm/seeded can enable to test the chaos harness. A production binary
 // never calls them.
 
-// verifiedByRaft is a deliberate bug: it confirms leadership for a read with raft.VerifyLeader, which also counts outdated responses.
-func (n *Node) verifiedByRaft(ctx context.Context, index uint64) (uint64, error) {
+// readIndexViaVerifyLeader is a deliberate bug: it confirms leadership for a read with raft.VerifyLeader, which also counts outdated responses.
+func (n *Node) readIndexViaVerifyLeader(ctx context.Context, index uint64) (uint64, error) {
 	select {
 	case err := <-raftnet.DoneUntil(ctx, n.raft().VerifyLeader()):
 		return index, err
@@ -23,8 +23,8 @@ func (n *Node) verifiedByRaft(ctx context.Context, index uint64) (uint64, error)
 	}
 }
 
-// hasBeenElected reports whether Raft has made this node the leader, even if it has not applied an entry of its term yet.
-func (n *Node) hasBeenElected() bool {
+// isRaftLeader reports whether this node is in Raft's leader state, even if the node has not applied an entry of its term yet.
+func (n *Node) isRaftLeader() bool {
 	r := n.raft()
 	return r != nil && r.State() == raft.Leader
 }

@@ -64,11 +64,11 @@ type RaftParts struct {
 
 // TryStores opens the stores in dir as a starting node would, and closes them. A store calls exit on an error that would terminate a node.
 func (s Simulation) TryStores(dir string, exit func(error)) error {
-	storeOptions, err := s.storeOptions().Open(dir, nil, exit, hclog.NewNullLogger())
+	stores, err := s.storeOptions().Open(dir, nil, exit, hclog.NewNullLogger())
 	if err != nil {
 		return err
 	}
-	return storeOptions.Close()
+	return stores.Close()
 }
 
 func (s Simulation) storeOptions() raftstore.Options {

@@ -150,7 +150,7 @@ func (n *Node) transferTarget(ctx context.Context, r *raft.Raft, to string) (raf
 	}
 }
 
-// awaitNewLeader waits until this node knows the leader that follows former, and returns its ID.
+// awaitNewLeader waits until this node knows the leader that was elected after oldView, and returns its ID.
 func (n *Node) awaitNewLeader(ctx context.Context, oldView leaderview.View, to string) (leader string, err error) {
 	for {
 		current, changed := n.leaders.View()

@@ -21,7 +21,7 @@ func (n *Node) compact(ctx context.Context) {
 	ticker := time.NewTicker(n.overridable("compactEvery", compactInterval, compactInterval/50))
 	defer ticker.Stop()
 	var samples []revisionSample
-	var limitProposedIn *leaderTerm // the last term in which this node proposed the limit in bytes
+	var historyLimitTerm *leaderTerm // the last term in which this node proposed Config.HistoryBytes
 	for {
 		select {
 		case <-ctx.Done():
@@ -35,7 +35,7 @@ func (n *Node) compact(ctx context.Context) {
 				samples = samples[1:]
 			}
 			term := n.lifecycle.load().term
-			if term == nil || compactTo <= n.History().Oldest() && term == limitProposedIn {
+			if term == nil || compactTo <= n.History().Oldest() && term == historyLimitTerm {
 				continue
 			}
 			command := fsm.Command{Op: fsm.OpCompact, Revision: compactTo, HistoryBytes: uint64(n.config.HistoryBytes)}
@@ -43,7 +43,7 @@ func (n *Node) compact(ctx context.Context) {
 				n.logger.Warn("failed to compact the watch history", "revision", compactTo, "error", err)
 				continue
 			}
-			limitProposedIn = term
+			historyLimitTerm = term
 		}
 	}
 }

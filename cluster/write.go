@@ -36,7 +36,7 @@ func (n *Node) Propose(ctx context.Context, command fsm.Command) (fsm.Result, er
 //  2. sendToLeader passes the group to the leader's committer: directly, or by an RPC that handlePropose receives.
 //  3. The committer batches the groups of all nodes into one log entry, and hands it to Raft.
 //  4. Raft stores the entry on a majority. The leader's machine applies it, and the results return the same way.
-//  5. The commit index reaches the followers with those results, the next entry or an empty AppendEntries. They apply the entry too.
+//  5. The followers learn the commit index from those results or from the next AppendEntries, and apply the entry too.
 //  6. The proposer wakes the caller once this node's machine has applied the command.
 func (n *Node) setUpWritePath() {
 	n.proposer = proposer.New(proposer.Config{
