@@ -51,7 +51,7 @@ func judgeHashes(l *log) Result {
 		a, s := final[0].Sample, e.Sample
 		switch {
 		case s.Error != "":
-			r.broke("D4", proof, "%s did not respond after all faults were healed: %s", e.Node, s.Error)
+			r.broke("D5", proof, "%s did not respond after all faults were healed: %s", e.Node, s.Error)
 		case a.Error != "" || i == 0:
 		case s.Epoch != a.Epoch:
 			r.broke("D4", proof, "replicas differ after all faults were healed: the last states of %s and %s are from different clusters, one before and one after a restore from backup", e.Node, final[0].Node)

@@ -86,7 +86,7 @@ func (r *Results) assess(h *history.History) {
 			r.Guarantees = append(r.Guarantees, Guarantee{Text: c.text, Status: broken, Evidence: findings[violation].Sentence})
 			continue
 		case !r.ran(codes[0]):
-			g.Evidence = "This workload does not test it."
+			g.Evidence = "No request that tests it succeeded in this run."
 		case len(faults) == 0:
 			g.Evidence = "No " + c.fault + " was injected, or none had a visible effect."
 		case counts[c.unit] == 0:
@@ -94,7 +94,7 @@ func (r *Results) assess(h *history.History) {
 		case codes[0] == "H1" && slices.ContainsFunc(r.Results, func(c check.Result) bool { return c.More > 0 }):
 			g.Evidence, g.Command = "The run had too many violations to keep them all. See the table of lost Leases.", ""
 		case r.doubt() != "":
-			g.Evidence, g.Command = "No violation was found, but that proves nothing, because "+r.doubt(), ""
+			g.Evidence, g.Command = "No violation was found, but that proves nothing: "+r.doubt(), ""
 		default:
 			var kinds []string
 			for kind, windows := range groups(faults, kindOf) {

@@ -149,6 +149,14 @@ func TestNothingHoldsWithoutProof(t *testing.T) {
 	assert.Equal(t, check.Unseen, results[slices.IndexFunc(results, func(r check.Result) bool { return r.Checker == "liveness" })].Verdict)
 }
 
+func TestANodeThatStaysDownIsNoDivergence(t *testing.T) {
+	h := firstRun(t)
+	h.Samples = append(h.Samples, history.Event{Node: "n1", Time: h.End, Sample: &history.Sample{Final: true, Error: "connection refused"}})
+	r := summarize(h, judged(h), Run{})
+	assert.Equal(t, broken, guarantee(t, r, "serves again").Status)
+	assert.Equal(t, held, r.status("D4"))
+}
+
 func TestEveryViolationIsAtTheTop(t *testing.T) {
 	h := firstRun(t)
 	for _, p := range promises {
