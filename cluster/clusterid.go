@@ -26,11 +26,11 @@ func (n *Node) ClusterID(ctx context.Context) (ClusterID, error) {
 	}
 	// If several nodes propose an ID concurrently, the first proposal wins.
 	if _, err := n.Propose(ctx, fsm.Command{Op: fsm.OpCreate, Key: backupIDKey, UID: rand.Text()}); err != nil {
-		return ClusterID{}, fmt.Errorf("create the backup ID: %w", err)
+		return ClusterID{}, fmt.Errorf("failed to create the cluster's ID for backups: %w", err)
 	}
 	id := ClusterIDOf(n.State())
 	if id.Name == "" {
-		return ClusterID{}, fmt.Errorf("create the backup ID: this node has not caught up with the leader yet; try again%.0w", ErrUnavailable)
+		return ClusterID{}, fmt.Errorf("failed to create the cluster's ID for backups: this node has not caught up with the leader yet; try again%.0w", ErrUnavailable)
 	}
 	return id, nil
 }

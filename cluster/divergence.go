@@ -111,7 +111,7 @@ func (p *peers) filterRPC(call raft.WithRPCHeader, currentTerm func() uint64) er
 		// Only the sender knows whether its snapshot includes this node's committed entries, so probe the sender. Skip senders with a version
 		// up to v0.3.1 (Process is empty), which do not report that.
 		if sender := p.LastContact(from); committedLog.End.Index > 0 && sender.Process != "" {
-			ctx, cancel := context.WithTimeout(n.ctx, TimingOf(n.config.ElectionTimeout).Call) // the sender's call must not time out meanwhile
+			ctx, cancel := context.WithTimeout(n.ctx, TimingOf(n.config.ElectionTimeout).Call) // the sender's RPC waits for this probe, so keep it short
 			n.prober.probe(ctx, from, sender.Incarnation, n.addresses.resolve(from))
 			cancel()
 		}

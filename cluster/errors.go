@@ -41,7 +41,7 @@ func isNotApplied(err error) bool { return errors.Is(err, errNotApplied) }
 
 // ErrWiped says that the cluster has a different data directory on record for this node's ID, as after the loss of a disk. The node has lost
 // the votes and log entries that it acknowledged under this ID, so it must not take part in Raft until the cluster has removed the member.
-var ErrWiped = errors.New("the cluster knows this node's ID with another data directory: this node's data is missing or was replaced. Check that the data volume is mounted. If the data is lost, run `leasehold repair --data-is-lost` on an empty directory")
+var ErrWiped = errors.New("the cluster has registered this node's ID with a different data directory: this node's data is missing or was replaced. Check that the data volume is mounted. If the data is lost, run `leasehold repair --data-is-lost` on an empty directory")
 
 // errIncarnationRejected is like ErrWiped, but comes from a single peer, which may lag or belong to another cluster. No quorum has confirmed it.
 var errIncarnationRejected = errors.New("this node's ID is registered with a different data directory")

@@ -98,7 +98,7 @@ func (n *Node) bootstrapOrJoin(ctx context.Context) error {
 func (n *Node) blockIfAlreadyMember(ctx context.Context) error {
 	n.waitForOtherClusters(ctx)
 	return n.blockIfClaimed(ctx, "the data directory is empty, but %s expects this node to be a member of its cluster: check that the data volume is mounted. "+
-		"If the data is lost, stop this node and run `leasehold repair --data-is-lost` (add --config and --join if the cluster was recovered). "+
+		"If the data is lost, stop this node and run `leasehold repair --data-is-lost` (add --config and --join if the cluster was rebuilt by a recovery or restore). "+
 		"If that cluster is no longer in use, stop its nodes and restart this node with a new data directory")
 }
 
@@ -138,7 +138,7 @@ func (n *Node) confirmWiped(ctx context.Context, rejection error) error {
 	if err := n.askWhetherMember(ctx); errors.Is(err, ErrWiped) {
 		return err
 	}
-	return fmt.Errorf("%w, which no majority has confirmed yet. Check that each node has its own data volume mounted", rejection)
+	return fmt.Errorf("%w (one peer's report, which no majority has confirmed yet). Check that each node has its own data volume mounted", rejection)
 }
 
 // surveyInitialMembers asks all other initial members for their identity. alreadyMember reports that one of them belongs to a cluster
@@ -175,7 +175,7 @@ func (n *Node) surveyInitialMembers(ctx context.Context) (incarnations map[strin
 		incarnationMismatch := errors.Is(reply.err, errIncarnationRejected) || reply.id.Known != "" && reply.id.Known != n.config.Incarnation
 		switch {
 		case restoreInProgress && (incarnationMismatch || reply.err == nil && !reply.id.Empty && reply.id.Known == ""):
-			return nil, false, rejectionError{fmt.Sprintf("a restore is in progress, but %s still has data of the former cluster. To replace that cluster, move the data elsewhere and restart %s with a new, empty data directory", id, id), errFormerClusterData}
+			return nil, false, rejectionError{fmt.Sprintf("a restore is in progress, but %s still has data of the former cluster. To replace that cluster, move that data elsewhere and restart %s with a new, empty data directory", id, id), errFormerClusterData}
 		case errors.Is(reply.err, errIncarnationRejected):
 			return nil, false, reply.err
 		case reply.err != nil:
@@ -187,7 +187,7 @@ func (n *Node) surveyInitialMembers(ctx context.Context) (incarnations map[strin
 			return nil, false, fmt.Errorf("%s says: %w", id, errIncarnationRejected)
 		case !reply.id.Empty:
 			err = fmt.Errorf("%s belongs to a cluster that does not know this node yet. If this persists, start this node with --join to become a member. "+
-				"To form a new cluster instead, also start %s with a new, empty data directory", id, id)
+				"To form a new cluster instead, restart %s with a new, empty data directory", id, id)
 		case len(reply.id.Initial) > 0 && !slices.Equal(reply.id.Initial, n.config.initialIDs()):
 			err = fmt.Errorf("%s was started with the members %s, but this node with %s: set the same --initial-cluster on all nodes",
 				id, strings.Join(reply.id.Initial, ", "), strings.Join(n.config.initialIDs(), ", "))

@@ -143,7 +143,7 @@ func authenticatedID(conn net.Conn) string {
 
 func (n *Node) identity(callerID string) identity {
 	known := ""
-	if n.isVoter(callerID) { // leave it empty for a non-voter, so that one whose join was interrupted repeats the join
+	if n.isVoter(callerID) { // a non-voter gets no directory ID, so it joins again, which completes an interrupted join
 		known = n.incarnationOf(callerID)
 	}
 	return identity{
@@ -199,7 +199,7 @@ func (n *Node) recordRejectingMember(memberID, incarnation string) {
 	}
 	n.recordRejectionOnce.Do(func() {
 		if err := (datadir.Members{memberID: incarnation}).Write(n.config.Dir); err != nil {
-			n.logger.Debug("failed to write the member that rejected this node to the data directory", "error", err)
+			n.logger.Debug("failed to record in the data directory which member rejected this node", "error", err)
 		}
 	})
 }

@@ -89,7 +89,7 @@ func (n *Node) loadJoinAddresses() error {
 	n.config.Join = slices.DeleteFunc(slices.Clone(n.config.Join), func(address string) bool { return !slices.Contains(stored, address) })
 	n.joinAddressesDropped = len(n.config.Join) < configuredCount
 	if len(n.config.Join) == 0 {
-		return fmt.Errorf("this directory has asked to join a cluster, which may have accepted it. To finish that join, start this node with --join %s. "+
+		return fmt.Errorf("this node has already asked a cluster at other --join addresses to add it, and may have been added. To finish that join, start this node with --join %s. "+
 			"To use other addresses, first empty the data directory, which contains no Leases yet", strings.Join(stored, ","))
 	}
 	return nil

@@ -127,8 +127,8 @@ func (n *Node) prepareToLead(ctx context.Context) error {
 	return nil
 }
 
-// rejectQueuedCommands periodically rejects the commands that wait for this new leader to become ready, until stop is called. Their proposers resend only
-// the commands that a client still waits for. Otherwise, on a slow disk, writes that clients gave up on would commit first and conflict with the retries.
+// rejectQueuedCommands keeps abandoned writes from committing ahead of their clients' retries when a new leader is slow to become ready.
+// Until stop is called, it periodically rejects all queued commands. Proposers resend only those whose client is still waiting.
 func (n *Node) rejectQueuedCommands(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup

@@ -100,7 +100,7 @@ func (p *prober) verifyProcess(id string, caller peerport.Introduction) error {
 		case trust.Unreachable:
 			n.peers.Meet(id, trust.Contact{Incarnation: caller.Incarnation, Process: caller.Process})
 		case trust.Clone:
-			return fmt.Errorf("two nodes run with copies of the data directory of %s; the member is the one at %s. Stop the node that runs at a different address", id, address)
+			return fmt.Errorf("two nodes run with copies of the data directory of %s; the member is the one at %s. Stop the other node", id, address)
 		}
 	}
 	return n.peers.DivergedFrom(id)

@@ -166,7 +166,7 @@ func (q query) send(ctx context.Context, dial func(context.Context, string) (net
 		return response{}, err
 	}
 	if certNames := authenticatedNames(conn); certNames != nil && !slices.Contains(certNames, resp.ID) {
-		return response{}, fmt.Errorf("%w: %v, not %s", peerport.ErrWrongPeer, certNames, resp.ID)
+		return response{}, fmt.Errorf("%w: the certificate is for %v, but the peer says it is %s", peerport.ErrWrongPeer, certNames, resp.ID)
 	}
 	if err := checkNotRevoked(conn); err != nil {
 		return response{untrusted: new(resp)}, err

@@ -228,9 +228,9 @@ func (r Recovery) checkSourceLosesNoWrites(source datadir.Contents, dir *datadir
 	case dir.Rejoining:
 		ownDataErr = errors.New("a repair has prepared this node to join a cluster, which may have writes that the --from directory lacks")
 	case !sameCluster && !dirIsEmpty:
-		ownDataErr = errors.New("this node's own data may belong to another cluster than the --from directory, so the recovery could lose the writes that this node has")
+		ownDataErr = errors.New("this node's own data may belong to another cluster than the data in the --from directory does, so the recovery could lose the writes that this node has")
 	case dirIsEmpty && !r.sharesAddressWith(source):
-		ownDataErr = errors.New("the --from directory may belong to another cluster: none of its members' addresses is in this node's configuration")
+		ownDataErr = errors.New("the --from directory may belong to another cluster: none of the member addresses in that directory is in this node's configuration")
 	case source.LogEnd.Before(dir.LogEnd):
 		ownDataErr = errors.New("this node's own data is newer than the --from directory, and clients would lose the newer writes")
 	}
@@ -268,7 +268,7 @@ func (r Recovery) chooseRevision(state *fsm.State, highestRevision uint64, backu
 	case result.Revision <= highestRevision:
 		// Prefer the clock whenever it is high enough: a bump puts the revision ahead of the clock, so a later restore may start at a lower revision.
 		result.Revision = highestRevision + fallbackBump
-		addNote("revision %d is ahead of this host's clock in Unix microseconds, which is normally used as the new cluster's first revision. Adding %d to the revision instead; check the clock", highestRevision, fallbackBump)
+		addNote("revision %d is ahead of this host's clock. A new cluster's first revision is normally the Unix time in microseconds. This one starts %d above the old revision instead; check the clock", highestRevision, fallbackBump)
 	case backupTime.Sub(now) > maxClockSkew:
 		addNote("the backup was saved at %s, which is in the future: check this host's clock before you start the node, or fencing tokens may decrease", backupTime.Format(time.RFC3339))
 	}

@@ -28,7 +28,7 @@ type timedLog struct {
 	raft.LogStore
 	timing        Timing
 	onStored      func(entries int, took time.Duration)
-	slowWriteDone chan struct{} // capacity 1: a slow write has completed
+	slowWriteDone chan struct{} // signals that a slow write has completed; capacity 1
 
 	mu                  sync.Mutex    // guards what follows
 	writeStart, lastEnd time.Time     // writeStart is zero unless a write is in progress; lastEnd is when the last one completed
@@ -112,7 +112,7 @@ func (n *Node) avoidSlowDisk(ctx context.Context) {
 		if fasterVoters == nil {
 			n.readiness.setSlowDisk(nil)
 		} else {
-			n.readiness.setSlowDisk(fmt.Errorf("the disk is slow: a sync took %s, and a majority of the voters has faster disks", latency.lastSlowWrite.Round(time.Millisecond)))
+			n.readiness.setSlowDisk(fmt.Errorf("the disk is slow: a sync took %s, and a majority of the voters have faster disks", latency.lastSlowWrite.Round(time.Millisecond)))
 			if n.isLeaderWithPeers() && time.Since(lastTransfer) >= n.timing.YieldEvery && n.transferToFaster(ctx, fasterVoters, latency.lastSlowWrite) {
 				lastTransfer = time.Now()
 			}

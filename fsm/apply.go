@@ -96,7 +96,7 @@ func (b *batch) applyEntry(log *raft.Log) []Result {
 
 func decodePanicMessage(log *raft.Log, err error) string {
 	return fmt.Sprintf("log entry %d of term %d cannot be applied: %v; this node must stop, because continuing would make its "+
-		"state differ from the other members': start it with a version at least as new as theirs", log.Index, log.Term, err)
+		"state differ from the other members': restart this node with a Leasehold version at least as new as the other members run", log.Index, log.Term, err)
 }
 
 // apply applies one command. The switch needs no default case, because decodeCommand rejects unknown operations.

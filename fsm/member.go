@@ -8,7 +8,7 @@ import (
 )
 
 // Feature levels are the versions of the log and snapshot formats. A cluster starts at LevelFirst, and OpLevel raises its level. A level's
-// commands and snapshot fields are written only once the cluster has reached that level. Until then, members can be downgraded.
+// commands and snapshot fields are written only once the cluster has reached that level. Before the level is raised, members can be downgraded.
 const (
 	LevelFirst   = 1 // supported since v0.1.0
 	LevelMembers = 2 // adds membership records: OpMember and OpForget

@@ -32,7 +32,7 @@ type Move struct {
 	Base   uint64 // the revision to which this store jumps when it takes over writes (the cutover); 0 until then
 
 	Candidates    bool   // LeaseCandidates are migrated too
-	LastCandidate uint64 // like Last, but for LeaseCandidates
+	LastCandidate uint64 // a revision of the external store: no LeaseCandidate changed between it and Cursor
 	Returned      uint64 // when writes were rolled back to the external store, in Unix seconds; 0 if there was none since the last cutover
 	Skipped       string // a key in the external store whose value could not be copied
 

@@ -22,7 +22,7 @@ type admission struct {
 	slot              share.Ticket  // permits the request to be in flight; from limits.slots, or limits.watches for a watch
 	smallWriteCPUSeat share.Ticket  // permits a small write to use the CPU; needed only by a user with many concurrent requests
 	extra             *extraTickets // nil until first used
-	inFlightCounter   *atomic.Int64 // the counter in limits that this request has incremented, or nil
+	inFlightCounter   *atomic.Int64 // the in-flight counter that this request has incremented, or nil
 	handlerDone       atomic.Bool   // ServeHTTP has returned
 	canceledInQueue   bool          // the client canceled the request while it waited for a pool
 }

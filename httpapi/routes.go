@@ -126,11 +126,11 @@ func discoveryEndpoint(document *discovery.Document) endpoint {
 			return info.methodNotAllowed()
 		}
 		info.handler = func(q *request) (*response, error) {
-			clientDocument := document
+			documentToServe := document
 			if q.authenticated != nil && q.authenticated.Forwarded {
-				clientDocument = document.ForAggregator()
+				documentToServe = document.ForAggregator()
 			}
-			result, err := clientDocument.Answer(q.http)
+			result, err := documentToServe.Answer(q.http)
 			if err == nil && len(result.Body) > media.MaxPlain { // large enough to be gzipped, which costs CPU and memory
 				err = q.reserveForResponse(int64(len(result.Body)))
 			}

@@ -46,7 +46,7 @@ func (q *request) reserveForLargeWrite(size int64) error {
 	return q.acquireSeat()
 }
 
-// reserveForAttempt waits for capacity for one attempt to change current, which may be nil. isRetry is true after a write conflict.
+// reserveForAttempt waits for capacity for one attempt to change the object current (nil if it does not exist). isRetry is true after a write conflict.
 func (q *request) reserveForAttempt(current *fsm.Object, isRetry bool) error {
 	size := 0
 	if current != nil {

@@ -32,7 +32,7 @@ func (f *runFlags) add(c *cobra.Command) {
 	flags.DurationVar(&s.Duration, "time-limit", time.Minute, "how long to inject faults while clients run; the recorded operations are checked afterwards")
 	flags.DurationVar(&s.Interval, "interval", 5*time.Second, "how long a fault lasts on average")
 	flags.Float64Var(&s.Overlap, "overlap", 2, "how many faults are active at once, on average")
-	flags.StringVar(&s.Protocol, "protocol", "http", "how clients reach Leases: http (the Lease API) or etcd (the etcd port, with the calls of a kube-apiserver)")
+	flags.StringVar(&s.Protocol, "protocol", "http", "how clients reach Leases: http (the Lease API) or etcd (Leasehold's etcd API, called as kube-apiserver calls it)")
 	flags.IntVar(&s.Nodes, "nodes", 3, "size of the cluster")
 	flags.Float64Var(&s.Rate, "rate", 500, "operations per second across all clients")
 	flags.IntVar(&s.Clients, "clients", 30, "number of concurrent clients")
@@ -54,7 +54,7 @@ func (f *runFlags) add(c *cobra.Command) {
 func (f *runFlags) addRemote(c *cobra.Command) {
 	flags := c.Flags()
 	flags.StringSliceVar(&f.remote.URLs, "url", nil, "URLs of an existing cluster's nodes; jepsen then starts no cluster and injects no faults")
-	flags.StringVar(&f.token, "token-file", "", "file with the bearer token for --url (or JEPSEN_TOKEN)")
+	flags.StringVar(&f.token, "token-file", "", "file with the bearer token for --url (default: the token in $JEPSEN_TOKEN)")
 	flags.StringVar(&f.remote.CAFile, "ca-file", "", "PEM file with the CA certificates for verifying --url (default the system's CAs)")
 	flags.BoolVar(&f.remote.Insecure, "insecure-skip-tls-verify", false, "do not verify the TLS certificates of the --url servers")
 }

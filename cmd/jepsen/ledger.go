@@ -17,7 +17,7 @@ func ledgerCommand() *cobra.Command {
 	var dir, store string
 	command := &cobra.Command{
 		Use:   "ledger",
-		Short: "Summarize the runs recorded in ledger.jsonl as LEDGER.md, or verify both files",
+		Short: "Generate LEDGER.md, a summary of the runs in ledger.jsonl, or verify both files",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !verify && force {

@@ -39,7 +39,7 @@ func minimizeCommand() *cobra.Command {
 		},
 	}
 	command.Flags().IntVar(&tries, "tries", 3, "how many times to try each smaller configuration before concluding that it does not fail")
-	command.Flags().StringVar(&f.token, "token-file", "", "file with the bearer token, if the run used --url (or JEPSEN_TOKEN)")
+	command.Flags().StringVar(&f.token, "token-file", "", "file with the bearer token, if the run used --url (default: the token in $JEPSEN_TOKEN)")
 	command.Flags().StringVar(&f.store, "out", "store", "results directory, with a subdirectory for each run")
 	return command
 }

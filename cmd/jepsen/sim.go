@@ -73,7 +73,7 @@ func simCommand() *cobra.Command {
 	flags.Uint64Var(&o.Seed, "seed", 1, "random seed of the first run, from which the other seeds are derived")
 	flags.Float64Var(&o.Hours, "hours", 24, "simulated hours")
 	flags.DurationVar(&o.Bubble, "bubble", time.Hour, "split --hours into independent runs of this simulated duration")
-	flags.IntVar(&o.Nodes, "nodes", 0, "size of the cluster; 0 picks 3, or sometimes 5, at random")
+	flags.IntVar(&o.Nodes, "nodes", 0, "number of nodes; if 0, each run chooses at random: usually 3, sometimes 5")
 	flags.Float64Var(&o.Rate, "rate", sim.DefaultRate, "operations per simulated second")
 	flags.BoolVar(&o.KeepGoing, "keep-going", false, "do not stop at the first failure")
 	flags.StringVar(&out, "out", "store/sim", "directory for histories and logs of failures")

@@ -44,7 +44,7 @@ func workFits(operations jsonpatch.Patch, size int) error {
 	}
 	if shifts > maxShifts {
 		return refuse(ErrTooManyOperations, fmt.Sprintf(
-			"The allowed maximum insertions and removals at an index in a JSON patch is %d, got %d", maxShifts, shifts))
+			"The allowed maximum number of array insertions and removals by index in a JSON patch is %d, got %d", maxShifts, shifts))
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 const MaxSelecting = 1000
 
 // ErrTooManySelecting means that a review has more than MaxSelecting.
-var ErrTooManySelecting = errors.New("too many requirements and values in the selectors of a review")
+var ErrTooManySelecting = errors.New("too many requirements and values in the selectors of an access review")
 
 // Fits returns nil if a review is small enough to be validated, else ErrTooManySelecting.
 func Fits(asked *authorizationv1.SelfSubjectAccessReview) error {

@@ -168,7 +168,7 @@ func (c *coordinated) judgeHolders(s stablePeriod) {
 		proof := between(s.from, until, line, s.line).about(c.key)
 		switch {
 		case holder == "":
-			c.broke("C3", proof, "no holder was elected for Lease %s: candidate %s should have been (no faults or candidate changes for %s)", c.key, right, length(until-s.from))
+			c.broke("C3", proof, "no holder was elected for Lease %s: candidate %s should have won (no faults or candidate changes for %s)", c.key, right, length(until-s.from))
 			return
 		case until-since > renewedWithin:
 			c.broke("C3", proof, "candidate %s should have taken over Lease %s: the holder %s has not renewed it for %s (no faults or candidate changes for %s)", right, c.key, holder, length(until-since), length(until-s.from))

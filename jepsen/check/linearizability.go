@@ -147,7 +147,7 @@ func (c *linearizability) stale(op *operation, missed *entry, guarantee, what st
 	if missed != c.known.entry {
 		what += ", which is older than " + missed.String()
 	}
-	c.missed(op, missed, guarantee, op.proof(c.known.line).and(missed), "stale read: %s; when the request was sent at %s, %s", what, seconds(op.Invoked), c.known)
+	c.missed(op, missed, guarantee, op.proof(c.known.line).and(missed), "stale read: %s; yet when the request was sent at %s, %s", what, seconds(op.Invoked), c.known)
 	c.reportDeposed(op)
 }
 
@@ -184,7 +184,7 @@ func (c *linearizability) notFoundSince(op *operation) {
 	c.result.Checked++
 	if _, ok := explain(op, since, func(s state) bool { return s.revision == 0 }); !ok {
 		e := op.object.at(since)
-		c.broke("O5", op.proof(e.line), "404 for an existing object: %s requested revision %d or newer. At that revision %s, and no deletion preceded the response", op, since, describeState(e))
+		c.broke("O5", op.proof(e.line), "404 for an existing object: %s requested revision %d or newer. At that revision %s, and it was not deleted between then and the response", op, since, describeState(e))
 	}
 }
 

@@ -35,7 +35,7 @@ func (b *logBuilder) resolveUnknown() {
 			}
 		}
 	}
-	b.result.Note = english.Count(resolved, "write") + " without a definite response had no effect"
+	b.result.Note = english.Count(resolved, "write") + " got no definite response and turned out to have had no effect"
 	if b.undecided > 0 {
 		b.result.Note += "; the outcome of " + english.Count(b.undecided, "write") + " is unknown"
 	}

@@ -195,7 +195,7 @@ func (w *watchCheck) judgeSilence() {
 		e := w.pending[i]
 		if silence := s.Ended - w.faults.stableSince(e.seen, s.Ended); silence > w.options.Recovery.Nanoseconds() {
 			w.broke("D5", between(e.seen, s.Ended, s.Index, e.line).about(e.Key),
-				"a watch stalled: %s was still waiting for %s after %s, although that node and a majority of nodes had no fault", w.name, e, length(silence))
+				"a watch stalled: %s was still waiting for %s after %s, although the watch's node and a majority of nodes had no fault", w.name, e, length(silence))
 		}
 	}
 }

@@ -144,7 +144,7 @@ func (b *Builder) stream(e Event) error {
 
 func (b *Builder) fault(e Event) error {
 	if e.Fault == nil {
-		return errors.New("the start or stop event of a fault has no fault field")
+		return errors.New("a fault starts or stops, but the line has no \"fault\" field")
 	}
 	if e.Type == Start {
 		b.windows[e.Fault.Name] = len(b.h.Windows)

@@ -98,9 +98,9 @@ func (e *Entry) validate() error {
 	case !slices.Contains([]check.Verdict{check.Pass, check.Invalid, check.Unknown, check.Broken}, e.Verdict):
 		return fmt.Errorf("invalid verdict %q", e.Verdict)
 	case e.Sentence == "":
-		return errors.New("the entry's sentence field is empty")
+		return errors.New("the entry's \"sentence\" field is empty")
 	case e.Operations < 0 || e.Seconds < 0 || e.Simulated < 0:
-		return errors.New("the fields operations, seconds and simulated must not be negative")
+		return errors.New("the fields \"operations\", \"seconds\" and \"simulated\" must not be negative")
 	case e.History != "" && len(e.History) != hex.EncodedLen(sha256.Size):
 		return errors.New("the history field is not a SHA-256 hash")
 	case e.History != "" && e.Run == "":

@@ -77,7 +77,7 @@ func slowSample(share float64) evidence {
 func newLeader(a *attack) string {
 	now := leadershipOf(a.observer.since(a.struck, a.cluster.nodes...))
 	return textIf(a.before.leader != "" && now.term > a.before.term,
-		"%s became leader in term %d, after %s in term %d", now.leader, now.term, a.before.leader, a.before.term)
+		"%s became leader in term %d; before that, %s was leader in term %d", now.leader, now.term, a.before.leader, a.before.term)
 }
 
 // noLeader reports that the leader no longer leads, or that a node no longer knows a leader.
@@ -86,7 +86,7 @@ func noLeader(a *attack) string {
 		switch {
 		case a.before.leader == "" || o.sample.Role == leading:
 		case o.node == a.before.leader:
-			return fmt.Sprintf("%s lost leadership and was %s in term %d", o.node, o.sample.Role, o.sample.Term)
+			return fmt.Sprintf("%s lost leadership and had the role %s in term %d", o.node, o.sample.Role, o.sample.Term)
 		case o.sample.Leader == "" && a.observer.lastBefore(o.node, a.struck).sample.Leader != "":
 			return fmt.Sprintf("%s had no leader and was %s in term %d", o.node, o.sample.Role, o.sample.Term)
 		}

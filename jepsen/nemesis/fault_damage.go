@@ -98,7 +98,7 @@ func undoDamage(a *attack) error {
 		return nil
 	}
 	if err := errors.Join(kill(a), a.cluster.restore(a.nodes[0], a.Name)); err != nil {
-		return a.leaveOut(fmt.Errorf("failed to restore the node's files after %s corrupted them: %w", a.Name, err))
+		return a.leaveOut(fmt.Errorf("failed to restore the node's files after fault %s corrupted them: %w", a.Name, err))
 	}
 	return nil
 }

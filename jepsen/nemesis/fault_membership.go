@@ -42,7 +42,7 @@ func rejoin(a *attack) error {
 	}
 	node := a.nodes[0]
 	if err := a.emptyIfRemoved(node); err != nil {
-		return a.leaveOut(fmt.Errorf("the node failed to rejoin after %s removed it: %w", a.Name, err))
+		return a.leaveOut(fmt.Errorf("the node failed to rejoin after fault %s removed it: %w", a.Name, err))
 	}
 	a.cluster.markRepaired(a.Name)
 	if err := a.want(func(d *nodeState) { d.down = false }); err != nil {

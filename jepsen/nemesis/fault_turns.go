@@ -144,5 +144,5 @@ func delayed(a *attack) string {
 		return ""
 	}
 	n, change := a.witness.Delayed(a.nodes[0]), newLeader(a)
-	return textIf(n > 0, "%d syncs of %s were delayed%s", n, a.nodes[0], textIf(change != "", "; %s", change))
+	return textIf(n > 0, "%d fsyncs on %s were delayed%s", n, a.nodes[0], textIf(change != "", "; %s", change))
 }

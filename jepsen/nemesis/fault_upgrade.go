@@ -57,7 +57,7 @@ func upgradeBySnapshots(a *attack) error {
 	leader := a.observer.awaitLeader(a.lasting, leaderPatience).leader
 	followers := a.others(leader)
 	if leader == "" || len(followers) < 2 {
-		return errors.New("there is no leader with two followers")
+		return errors.New("this fault needs a leader and at least two followers")
 	}
 	if _, err := a.operator.Upgrade(followers[0]); err != nil {
 		return err
@@ -86,7 +86,7 @@ func (a *attack) catchUpBySnapshot(node, leader string) error {
 		return nil
 	})
 	if err == nil && (!outrun || !a.observer.awaitReady(a.lasting, node, readyTime) || stopped.Leader != leader || look().Term != stopped.Term) {
-		err = fmt.Errorf("%s did not catch up with a snapshot from %s", node, leader)
+		err = fmt.Errorf("%s did not catch up by installing a snapshot from %s", node, leader)
 	}
 	return err
 }

@@ -155,10 +155,10 @@ func (e Entry) words() string {
 	say(e.Jitter != 0, "jitter %s", time.Duration(e.Jitter))
 	say(e.Loss != 0, "%.0f%% packet loss", 100*e.Loss)
 	say(e.Offset != 0, "clock offset %s", time.Duration(e.Offset))
-	say(len(e.Rates) > 0, "speed of each node's election timer %.2v (1 is normal)", e.Rates)
+	say(len(e.Rates) > 0, "election timer speed per node: %.2v (1 is normal)", e.Rates)
 	say(e.Damage != "", "%s", e.Damage)
 	say(e.Factor != 0, "%d times the normal request rate", e.Factor)
-	say(e.Writing, "writes")
+	say(e.Writing, "disk writes fail")
 	say(e.Pair != "", "pair %s", e.Pair)
 	return " (" + strings.Join(words, ", ") + ")"
 }

@@ -120,7 +120,7 @@ func (w *wantedState) rebuild(ctx context.Context, fault string) (told string, e
 	defer w.lock(w.nodes...)()
 	for _, node := range w.nodes {
 		if w.states[node].up {
-			return "", fmt.Errorf("%s cannot restore the cluster from a backup while %s is running", fault, node)
+			return "", fmt.Errorf("fault %s cannot restore the cluster from a backup while %s is running", fault, node)
 		}
 	}
 	if told, err = w.target.(Operator).Rebuild(ctx); err != nil {

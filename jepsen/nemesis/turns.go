@@ -50,7 +50,7 @@ var turns = slices.Concat(
 		Does:    "A follower and the leader cannot reach each other; all other links work.",
 		targets: aFollower, start: cutFromLeader, effect: firstOf(disturbance, dropped)}},
 	inBothRoles(Kind{Name: "lossy", Family: Packets, Needs: []Capability{CanLosePackets},
-		Does:  "loses 10 to 30 % (or --packet-loss) of its peer and client packets.",
+		Does:  "loses 10 to 30 % of its peer and client packets. --packet-loss overrides the percentage.",
 		start: losePackets, draw: func(r *rand.Rand, c *Choice) { c.Loss = float64(10+r.IntN(21)) / 100 }, effect: dropped}),
 	inBothRoles(Kind{Name: "slow-disk", Family: Disks, Needs: []Capability{CanStallDisk},
 		Does:  "gets a slow disk (600 to 800 ms per fsync), which stays slow if leadership changes.",

@@ -57,7 +57,7 @@ func describeGap(g Gap, windows []history.Window, nodes int) string {
 		shared := min(w.Stop, g.From+g.Long) - max(w.Start, g.From)
 		during.addIf(shared > 0 && w.Error == "", w.Name, " (", where, " for ", span(shared), ")")
 	}
-	return span(g.Long) + " for " + g.F + " requests, during " + cmp.Or(during.String(), "no fault")
+	return span(g.Long) + " for " + g.F + " requests; active faults: " + cmp.Or(during.String(), "none")
 }
 
 const (

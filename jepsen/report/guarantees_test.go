@@ -59,7 +59,7 @@ func TestIdleTimeIsNoOutage(t *testing.T) {
 	}
 	results := judged(h).Results
 	liveness := results[slices.IndexFunc(results, func(r check.Result) bool { return r.Checker == "liveness" })]
-	assert.Regexp(t, `longest time without an acknowledged write: [23]\.\d s from 5\.\d+ s on, during `, liveness.Note)
+	assert.Regexp(t, `longest time without an acknowledged write: [23]\.\d s from 5\.\d+ s into the run \(periods with no write in flight do not count\), during `, liveness.Note)
 }
 
 func TestAGuaranteeIsCheckedOnlyUnderAFaultThatCanBreakIt(t *testing.T) {

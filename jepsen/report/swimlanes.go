@@ -251,5 +251,5 @@ func (s *swim) drawTimes(top, bottom float64) {
 			free = x + textWidth(label, 10) + 6
 		}
 	}
-	s.text("small soft", swimLeft, bottom+28, "Time since the run started; long pauses are shortened. Faint: other operations on the same objects. Dashed: unknown outcome.")
+	s.text("small soft", swimLeft, bottom+28, "Time since the run started; long gaps between events are compressed. Faint: other operations on the same objects. Dashed: unknown outcome.")
 }

@@ -66,7 +66,7 @@ func TestAGapInAWatchIsExplained(t *testing.T) {
 func TestAGoodRunSaysWhatItShows(t *testing.T) {
 	dir := folder(t, good(300), func(map[string]int64) check.Report { return goodVerdict() })
 	page := read(t, dir, "index.html")
-	inOrder(t, page, "PASS", "300 operations", "12 faults", "Reads are linearizable", "HELD", "The longest outage", ", during ", "Checkers", "register", "elections")
+	inOrder(t, page, "PASS", "300 operations", "12 faults", "Reads are linearizable", "HELD", "The longest outage", "; active faults: ", "Checkers", "register", "elections")
 	assert.NotContains(t, page, "BROKEN")
 	assert.NotContains(t, page, "first violation")
 }
@@ -77,7 +77,7 @@ func TestThePageListsTheFaultsOfOnlyTheLongestGap(t *testing.T) {
 	var page strings.Builder
 	require.NoError(t, writePage(&page, t.TempDir(), h, Results{Gaps: gaps}))
 	assert.Equal(t, 1, strings.Count(page.String(), "kill-all-1"))
-	assert.Contains(t, page.String(), "3.00 s for update requests, during kill-all-1")
+	assert.Contains(t, page.String(), "3.00 s for update requests; active faults: kill-all-1")
 }
 
 func TestTheJumpOfARestoreIsNoLag(t *testing.T) {
@@ -95,8 +95,8 @@ func TestAGapIsToldWithTheFaultsInIt(t *testing.T) {
 	windows := []history.Window{window("before", 0, 10*second, ""), window("pause-all-1", 8*second, 14*second, "", "n1", "n2", "n3"),
 		window("failed", 11*second, 12*second, "no"), window("kill-one-1", 20*second, history.Never, "", "n2")}
 	gap := Gap{F: history.Update, From: 10 * second, Long: 12 * second}
-	assert.Equal(t, "12.00 s for update requests, during pause-all-1 (all nodes for 4.00 s), kill-one-1 (n2 for 2.00 s)", describeGap(gap, windows, 3))
-	assert.Equal(t, "12.00 s for update requests, during no fault", describeGap(gap, nil, 3))
+	assert.Equal(t, "12.00 s for update requests; active faults: pause-all-1 (all nodes for 4.00 s), kill-one-1 (n2 for 2.00 s)", describeGap(gap, windows, 3))
+	assert.Equal(t, "12.00 s for update requests; active faults: none", describeGap(gap, nil, 3))
 }
 
 func TestAProcessThatEndedByItselfIsToldWithItsLastLines(t *testing.T) {

@@ -28,13 +28,13 @@ func (t *Testbed) Supports(c nemesis.Capability) error {
 	case c == nemesis.CanRebuild && (!t.hasFlag("--backup-dir") || t.options.Former != ""):
 		reason = "restoring a backup requires a server that supports --backup-dir, and a run without --former-bin"
 	case c == nemesis.CanChangeMembers && t.mode == Proxy:
-		reason = "membership changes need --mode root or userns, where each node has one address for all its peers"
+		reason = "membership changes need --mode root or userns, in which all peers reach a node at the same address"
 	case c == nemesis.CanFailDNS && t.names == nil:
 		reason = "nodes have no DNS names with --mode proxy or --lease-store etcd"
 	case c == nemesis.CanLosePackets && t.mode == Proxy:
 		reason = "--mode proxy forwards TCP streams, so it cannot drop single packets"
 	case (c == nemesis.CanLosePower || c == nemesis.CanFillDisk) && t.mode != Root:
-		reason = fmt.Sprintf("this fault needs a filesystem for each node, which --mode root provides but --mode %s does not", t.mode)
+		reason = fmt.Sprintf("this fault needs a separate filesystem for each node, which --mode root provides but --mode %s does not", t.mode)
 	case (c == nemesis.CanLosePower || c == nemesis.CanFillDisk || c == nemesis.CanLosePackets) && t.options.Direct:
 		reason = "in this run the nodes use the host's network and disk directly, so packet loss and disk faults cannot be injected"
 	default:

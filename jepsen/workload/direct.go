@@ -79,7 +79,7 @@ func (h *Holders) RecordDirect(ctx context.Context, output io.Reader) error {
 		}
 	}
 	if ctx.Err() == nil {
-		return errors.New("--direct-electors: the program has exited; see nodes/front/electors.log")
+		return errors.New("--direct-electors: the electors' program exited early; see nodes/front/electors.log in the run's directory")
 	}
 	return nil
 }

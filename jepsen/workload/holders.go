@@ -103,7 +103,7 @@ func (h *Holders) settle(ctx context.Context, atHome bool) error {
 			return nil
 		}
 		if patient.Err() != nil {
-			return fmt.Errorf("timed out after %s waiting for these electors to renew their Leases through the expected nodes: %s",
+			return fmt.Errorf("timed out after %s waiting for electors to renew their Leases through the expected nodes; electors still pending: %s",
 				settleWithin, strings.Join(unsettled, ", "))
 		}
 		if atHome {

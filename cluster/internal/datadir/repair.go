@@ -100,7 +100,7 @@ func (r *Repair) examine(logger hclog.Logger) (err error) {
 	}
 	if seed := filepath.Join(r.dir, restoredFile); durable.Exists(seed) {
 		if claimant := claimantIn(r.dir); claimant != "" {
-			r.fault, r.known = fmt.Errorf("the restored state was not used, because node %s was already running, and its data takes precedence", claimant), r.recall()
+			r.fault, r.known = fmt.Errorf("the restored state was not used, because node %s of another cluster was already running, and that cluster's data takes precedence", claimant), r.recall()
 			return nil
 		}
 		return fmt.Errorf("%s exists: a restore or recovery prepared the directory for a new cluster, which the node will create when it next starts. "+

@@ -41,5 +41,5 @@ func (r *Repair) BelongsTo(members Members) error {
 		return ErrNoCluster
 	}
 	slices.Sort(others)
-	return fmt.Errorf("%w: the contacted cluster has no member %s, unlike the cluster recorded in this directory", ErrOtherCluster, strings.Join(others, " or "))
+	return fmt.Errorf("%w: the contacted cluster has no member %s, but the cluster recorded in this directory does", ErrOtherCluster, strings.Join(others, " or "))
 }

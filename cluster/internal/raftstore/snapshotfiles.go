@@ -53,7 +53,7 @@ func (s *fileSnapshots) Create(version raft.SnapshotVersion, index, term uint64,
 func (s *fileSnapshots) checkSpace(size, more int64) error {
 	available, reserve := s.available(), min(SegmentBytes+size+more, LogReserve)
 	if available-more < reserve {
-		return fmt.Errorf("%w: %d MiB are free, and %d MiB are reserved for the log", syscall.ENOSPC, available>>20, reserve>>20)
+		return fmt.Errorf("%w: %d MiB are free, and a snapshot must leave %d MiB free for the Raft log", syscall.ENOSPC, available>>20, reserve>>20)
 	}
 	return nil
 }

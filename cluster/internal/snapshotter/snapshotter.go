@@ -113,7 +113,7 @@ func (s *Snapshotter) reclaim() bool {
 	s.refresh()
 	if time.Since(s.warned) >= 10*time.Minute {
 		s.warned = time.Now()
-		s.Logger.Warn("disk space is low, so only the newest snapshot and the log after it are kept; free space or enlarge the volume",
+		s.Logger.Warn("disk space is low, so only the newest snapshot and the log after it are kept; free up space or enlarge the volume",
 			"available", s.Disk.Available())
 		if err != nil {
 			s.Logger.Warn("old snapshots could not be removed", "error", err)

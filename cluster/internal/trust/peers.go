@@ -101,7 +101,7 @@ func (p *Peers) Replaced() error {
 		return nil
 	}
 	return fmt.Errorf("this node's cluster was replaced by cluster %s in a recovery or restore: "+
-		"stop this node. To add the node to the new cluster, run `leasehold repair --config` with its serve.yaml and start it again. The repair discards writes that only the old cluster has", p.Record().ReplacedBy)
+		"stop this node. To add the node to the new cluster, run `leasehold repair --config` with the node's serve.yaml, and start the node again. The repair discards writes that only the old cluster has", p.Record().ReplacedBy)
 }
 
 // Abstain sets Record.Reverted, unless the witness that has the lost entries has diverged.

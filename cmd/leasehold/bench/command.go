@@ -68,7 +68,7 @@ To run all modes against a temporary local cluster, use "leasehold bench suite".
 	flags.StringVar(&spec.Mode, "mode", "renew", "operation to benchmark: "+strings.Join(Modes, ", "))
 	flags.BoolVar(&spec.Protobuf, "protobuf", false, "use protobuf instead of JSON")
 	flags.IntVar(&spec.Workers, "workers", 64, "number of concurrent operations")
-	flags.IntVar(&spec.Connections, "connections", 0, "number of connections that the workers share; HTTP/1.1 opens more as needed (default one per worker, up to 256, or one per etcd endpoint)")
+	flags.IntVar(&spec.Connections, "connections", 0, "number of connections that the workers share; with HTTP/1.1, more are opened as needed (default: one per worker, up to 256; in the etcd modes, one per endpoint)")
 	flags.Float64Var(&spec.Rate, "rate", 0, "operations per second, started at fixed intervals (default unlimited)")
 	flags.DurationVar(&spec.Warmup, "warmup", time.Second, "warm-up time before the measurement")
 	flags.DurationVar(&spec.Duration, "duration", 10*time.Second, "duration of the measurement")
@@ -114,9 +114,9 @@ server, use "leasehold bench".`,
 	flags.IntVar(&suite.BasePort, "base-port", 9443, "first port of the temporary cluster")
 	flags.BoolVar(&suite.Large, "large", false, "also benchmark renewals with 100,000 Leases; when comparing with etcd, also benchmark lists of 100,000 Leases")
 	flags.StringSliceVar(&suite.Rows, "rows", nil, "run only these benchmarks: "+strings.Join(caseKeys(), ", "))
-	flags.StringVar(&suite.Against, "against", "", "another leasehold binary to compare with; its cluster uses ports from --base-port+10")
+	flags.StringVar(&suite.Against, "against", "", "another leasehold binary to compare with; its cluster's ports start at --base-port+10")
 	flags.IntSliceVar(&suite.EtcdPIDs, "etcd-pids", nil, "PIDs of etcd's processes on this machine, to measure their CPU and memory (Linux)")
-	flags.StringVar(&suite.EtcdBinary, "etcd-binary", "", "etcd binary to compare with; starts three members without TLS, on ports from --base-port+20 and --base-port+30")
+	flags.StringVar(&suite.EtcdBinary, "etcd-binary", "", "etcd binary to compare with; three members run without TLS, with client ports starting at --base-port+20 and peer ports at --base-port+30")
 	addEtcdFlags(command, &suite.Etcd)
 	return command
 }
@@ -127,7 +127,7 @@ func addEtcdFlags(command *cobra.Command, etcd *Etcd) {
 	flags.StringVar(&etcd.CAFile, "etcd-cafile", "", "PEM file with the CA of the --etcd-endpoints certificates")
 	flags.StringVar(&etcd.CertFile, "etcd-certfile", "", "PEM client certificate for --etcd-endpoints")
 	flags.StringVar(&etcd.KeyFile, "etcd-keyfile", "", "PEM private key for --etcd-certfile")
-	flags.StringVar(&etcd.Prefix, "etcd-prefix", registryPrefix, "etcd key prefix to fall back to if the server rejects the benchmark's own prefix "+ownPrefix+", as Leasehold's etcd port does")
+	flags.StringVar(&etcd.Prefix, "etcd-prefix", registryPrefix, "fallback etcd key prefix. The benchmark first tries "+ownPrefix+", which some servers reject, including Leasehold")
 }
 
 func echoServerCommand() *cobra.Command {

@@ -12,7 +12,7 @@ import (
 // sayReady prints how to use the cluster. Scripts wait for the line that begins with "ready".
 func (d *devCluster) sayReady() {
 	l := d.layout
-	d.say("ready: %d nodes on https://%s and up, load balancer on https://%s", l.Nodes, l.API(1), l.balancer())
+	d.say("ready: %d nodes on https://%s and higher ports, load balancer on https://%s", l.Nodes, l.API(1), l.balancer())
 	d.say("try: kubectl --kubeconfig %s get leases --all-namespaces", l.shellPath("kubeconfig"))
 	if path := l.shellPath("kubeconfig"); !strings.ContainsRune(path, filepath.ListSeparator) { // KUBECONFIG is a list
 		d.say("use it from another terminal: export KUBECONFIG=%s", path)

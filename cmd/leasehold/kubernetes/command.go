@@ -35,10 +35,10 @@ func manifestsCommand() *cobra.Command {
 		Use:   "manifests {--address HOST:PORT... --ca-file FILE | --undo}",
 		Short: "Aggregated API: print the APIServices that point to Leasehold",
 		Long: `Print the Service and APIServices that register Leasehold as the aggregated API for coordination.k8s.io, so that kube-apiserver
-forwards Lease requests to it. They do not run Leasehold. For the static Pod that does, use "leasehold kubernetes manifest" (singular).
+forwards Lease requests to it. These objects do not run Leasehold. To run it as a static Pod, use "leasehold kubernetes manifest" (singular).
 
-The nodes need the --requestheader-* flags, and serving certificates with the name SERVICE.NAMESPACE.svc. Give kube-apiserver
---runtime-config=coordination.k8s.io/v1=false, or it briefly serves Leases from etcd each time it starts.
+The nodes need the --requestheader-* flags, and serving certificates with the name SERVICE.NAMESPACE.svc. Start kube-apiserver with
+--runtime-config=coordination.k8s.io/v1=false; otherwise it briefly serves Leases from etcd each time it starts.
 
 The objects do not migrate existing Leases: use "leasehold snapshot from-etcd" and "leasehold snapshot to-etcd". See
 docs/reference/aggregated-api.md for the steps.`,
@@ -69,7 +69,7 @@ docs/reference/aggregated-api.md for the steps.`,
 	flags.StringVarP(&api.Namespace, "namespace", "n", api.Namespace, "namespace of the Service, which must exist")
 	flags.BoolVar(&api.Candidates, "lease-candidates", api.Candidates, "include the API versions of LeaseCandidates")
 	flags.StringVar(&api.AuthorizationUser, "authorization-user", "",
-		"user name in the nodes' --authorization-kubeconfig; adds a ClusterRoleBinding and a FlowSchema that let this user send SubjectAccessReviews")
+		"user that the nodes authenticate as with their --authorization-kubeconfig; adds a ClusterRoleBinding and a FlowSchema that let this user send SubjectAccessReviews")
 	flags.BoolVar(&undo, "undo", false, "print the objects that make kube-apiserver serve Leases itself again")
 	return command
 }

@@ -100,7 +100,7 @@ func (a API) undoManifests() ([]byte, error) {
 		// These versions are off by default. With "true", a kube-apiserver that does not serve one deletes its APIService at once.
 		objects = append(objects, v.apiService("true", nil, nil))
 	}
-	return encode(fmt.Sprintf("Then remove the rest: kubectl delete --ignore-not-found --namespace %s service/%s endpointslice/%[2]s clusterrolebinding/%s flowschema/%s",
+	return encode(fmt.Sprintf("After applying this, delete the remaining objects: kubectl delete --ignore-not-found --namespace %s service/%s endpointslice/%[2]s clusterrolebinding/%s flowschema/%s",
 		a.Namespace, a.Service, a.bindingName(), a.schemaName()), objects)
 }
 

@@ -63,8 +63,9 @@ func patchCommand() *cobra.Command {
   flags    print the flags, one per line, for a kube-apiserver that
            kubeadm does not manage
 
-"config" puts Leasehold's entry first in --etcd-servers-overrides and keeps the other entries. It replaces the flags that an earlier run added, so specify all options each time. An override that
-stores Leases in another etcd is replaced only with --replace-override, and --undo restores it.
+"config" puts Leasehold's entry first in --etcd-servers-overrides and keeps the other entries. It replaces the flags that an earlier run added, so specify all options each time.
+
+If an existing entry stores Leases in another etcd, "config" replaces that entry only with --replace-override. --undo restores the entry.
 
 The changes do not migrate existing Leases. On a running cluster, apply them only as a step of "leasehold move".`,
 		Example: `  # Add the override to kubeadm's configuration
@@ -94,7 +95,7 @@ The changes do not migrate existing Leases. On a running cluster, apply them onl
 		},
 	}
 	flags := command.Flags()
-	setting.List(flags, &o.addresses, "address", "URL at which kube-apiserver reaches Leasehold's etcd port (default the static Pod or the local load balancer, "+balancer+")")
+	setting.List(flags, &o.addresses, "address", "URL at which kube-apiserver reaches Leasehold's etcd port (default the address of the static Pod or of a local load balancer: "+balancer+")")
 	flags.BoolVar(&o.candidates, "lease-candidates", false, "store LeaseCandidates in Leasehold too")
 	flags.BoolVar(&o.watchCache, "watch-cache", true, "enable kube-apiserver's watch cache for Leases; set to false before a rollback with \"leasehold move back\"")
 	flags.BoolVar(&o.undo, "undo", false, "with \"patch config\", remove Leasehold's flags, and restore any override that --replace-override replaced")

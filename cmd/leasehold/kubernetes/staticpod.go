@@ -16,7 +16,7 @@ func staticPodCommand() *cobra.Command {
 peer certificate, so "leasehold init" is not needed.
 
 Save the output as ` + staticpod.ManifestFile + `. Use --init on the first host only; the others join through --hosts. The
-command reads and changes nothing, so it can run anywhere, including in the container image.
+command only prints text and reads no files, so it can run anywhere, including in the container image.
 
 For a running cluster, continue with "leasehold move --help". See docs/migrate/kubeadm.md for all steps. To register Leasehold as an
 aggregated API instead, use "leasehold kubernetes manifests" (plural).`,
@@ -46,7 +46,7 @@ aggregated API instead, use "leasehold kubernetes manifests" (plural).`,
 	flags.StringVar(&pod.DataDir, "data-dir", pod.DataDir, "data directory on the host")
 	flags.StringVar(&pod.BackupDir, "backup-dir", pod.BackupDir, "directory on the host for hourly backups")
 	flags.StringVar(&pod.RevocationFile, "revocation-file", "", "existing file on the host that lists revoked client certificates (see \"leasehold serve --revocation-file\"); must be in a dedicated directory")
-	setting.List(flags, &pod.EtcdEndpoints, "move-etcd-endpoints", "URLs of the etcd that stores the Leases before a migration and after a rollback (default 127.0.0.1:2379 and [::1]:2379)")
+	setting.List(flags, &pod.EtcdEndpoints, "move-etcd-endpoints", "client URLs of the etcd that Leases are migrated from, and return to in a rollback (default 127.0.0.1:2379 and [::1]:2379)")
 	flags.StringVar(&pod.EtcdPrefix, "etcd-prefix", pod.EtcdPrefix, "key prefix in etcd; must match kube-apiserver's --etcd-prefix")
 	return command
 }

@@ -136,7 +136,7 @@ func (c *candidate) supervise(ctx context.Context, work func(context.Context, Te
 		}
 		<-kept
 	case <-time.After(c.stopTimeout):
-		end.err, end.running = fmt.Errorf("%v, and after %v %w", end.err, c.stopTimeout, ErrStillRunning), true
+		end.err, end.running = fmt.Errorf("%v; %v later, %w", end.err, c.stopTimeout, ErrStillRunning), true
 	}
 }
 

@@ -86,7 +86,7 @@ func TestVerdictSpeaksOfWhatTheFiltersLeave(t *testing.T) {
 		"no lease has these labels":                             boardOf(filter{selector: "a"}),
 		"8 leases found, but none matches the filters":          fleet(filter{holder: "cp-", expired: true}),
 		"healthy: 2 leases, 1 renewed on time and none at risk": fleet(filter{holder: "cp-"}),
-		"healthy: 1 lease expired more than a day ago":          fleet(filter{holder: "report", expired: true}),
+		"healthy: 1 lease expired, but more than a day ago":     fleet(filter{holder: "report", expired: true}),
 		"EXPIRED: 1 lease, most recently 12m ago":               fleet(filter{holder: "rep"}),
 		"AT RISK: a/y has 2s left, and 1 more":                  boardOf(filter{}, sample("a/x", "h", -11), sample("a/y", "h", -13)),
 	} {

@@ -65,7 +65,7 @@ func verdict(b *board, rows []row) string {
 	case len(doubtful) > 0:
 		return fmt.Sprintf("UNKNOWN: %s %s%s", b.name(doubtful[0]), doubtful[0].doubt(), andMore(len(doubtful)))
 	case b.filter.expired:
-		return fmt.Sprintf("healthy: %s expired more than a day ago", plural(len(rows), "lease"))
+		return fmt.Sprintf("healthy: %s expired, but more than a day ago", plural(len(rows), "lease"))
 	case onTime < len(rows):
 		return fmt.Sprintf("healthy: %s, %d renewed on time and none at risk", plural(len(rows), "lease"), onTime)
 	case onTime == 1:

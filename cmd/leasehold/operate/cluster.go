@@ -32,12 +32,14 @@ To replace a dead node, while a majority of the nodes is still running:
 
   1. Find its ID with "leasehold cluster members".
   2. In the directory where you ran "leasehold init", run this command
-     and the steps that it prints. HOST can be new or the same:
+     and the steps that it prints. HOST is a new host or the dead node's:
        leasehold init --join HOST --replace ID
   3. Wait until "leasehold cluster members" shows the new node as a voter
      with 0 in the BEHIND column.
 
-To add a node, omit --replace. For a static Pod, step 2 is "leasehold cluster remove ID", and then "leasehold kubernetes manifest".
+If the nodes are static Pods, run these commands in step 2 instead: "leasehold cluster remove ID", then "leasehold kubernetes manifest".
+
+To add a node without replacing one, omit --replace.
 
 If the host still works and only its data is lost or corrupt, use "leasehold repair" instead. If a majority of the nodes is lost, use
 "leasehold recover" or "leasehold snapshot restore".` + staticPodHelp,
@@ -58,7 +60,9 @@ func membersCommand() *cobra.Command {
 		Use:   "members",
 		Short: "List the members of the cluster",
 		Long: `List the members as the leader sees them: ID, peer address, role, whether each responds to the leader, and how many log entries it
-is behind. The role "awaited" means that the member is registered but has not joined yet. PROMOTION says how a non-voter becomes a voter: "automatic" once it has caught up, or "by command" with "leasehold cluster promote".
+is behind. The role "awaited" means that the member is registered but has not joined yet.
+
+The PROMOTION column says how a non-voter becomes a voter: "automatic" (as soon as it has caught up) or "by command" (when you run "leasehold cluster promote").
 
 This command needs a quorum. To check the cluster's health, or if it has no leader, use "leasehold status".`,
 		Example: `  # List the members

@@ -29,7 +29,7 @@ FILE is the backup to write, or "-" for standard output. The command does not re
 
 Stop all kube-apiservers first, or the backup will miss their later writes. To migrate without downtime, use "leasehold move" instead.
 
-The objects keep their resourceVersions. The backup's revision is far above etcd's, so informers list again after the migration.` +
+The objects keep their resourceVersions. The backup's revision is set far above etcd's, so that informers relist the Leases after the migration.` +
 			staticPodHelp,
 		Example: `  # Back up the Leases of a kubeadm cluster
   leasehold snapshot from-etcd leases.backup \
@@ -88,7 +88,7 @@ func readEtcdState(ctx context.Context, client *etcdClient) (*fsm.State, uint64,
 	revision, err := client.list(ctx, func(kv *mvccpb.KeyValue) error {
 		object, err := client.keys.Decode(kv.Key, kv.Value)
 		if err != nil {
-			return fmt.Errorf("etcd key %q: %w\nRewrite or delete this object in etcd, and any other object with the same problem", kv.Key, err)
+			return fmt.Errorf("etcd key %q: %w\nIn etcd, rewrite or delete this object and any others with the same problem", kv.Key, err)
 		}
 		object.Revision, object.Created = uint64(kv.ModRevision), uint64(kv.CreateRevision)
 		state = state.With(object)

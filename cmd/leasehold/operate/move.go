@@ -183,9 +183,9 @@ func moveStartCommand() *cobra.Command {
 		Use:   "start",
 		Short: "Start a migration: proxy requests to etcd and copy the Leases",
 		Long: `Start a migration. Leasehold proxies the requests on its etcd port to the Kubernetes cluster's main etcd, and keeps a copy
-of the Leases. etcd remains their store. Leasehold must have no Leases of its own, and its nodes need --move-etcd-endpoints.
+of the Leases. The Leases are still stored in etcd. Leasehold must have no Leases of its own, and its nodes must run with --move-etcd-endpoints.
 
-Next, restart one kube-apiserver at a time with the --etcd-servers-overrides from "leasehold kubernetes patch", and run "leasehold move cut".`,
+Next, restart one kube-apiserver at a time with the --etcd-servers-overrides from "leasehold kubernetes patch". After the last one, run "leasehold move cut".`,
 		Example: `  # Start a migration
   leasehold move start --kubeconfig admin.kubeconfig`,
 	}, func(cmd *cobra.Command, status etcd.MoveStatus) error {
@@ -211,10 +211,10 @@ Next, run "leasehold move seal" to make the old Leases in etcd unreadable. To un
 		Example: `  # Cut over to Leasehold
   leasehold move cut --kubeconfig admin.kubeconfig
 
-  # Cut over without the kube-apiserver of the retired host4
+  # Cut over without waiting for the kube-apiserver of retired host4
   leasehold move cut --gone host4 --kubeconfig admin.kubeconfig`,
 	}, tellDone)
-	command.Flags().StringSliceVar(&step.request.Gone, "gone", nil, "do not wait for this permanently removed kube-apiserver, given by its host name or the name of its identity Lease")
+	command.Flags().StringSliceVar(&step.request.Gone, "gone", nil, "host name or identity Lease name of a kube-apiserver that was permanently removed; the cutover does not wait for it")
 	command.Flags().BoolVar(&step.request.Force, "force", false, "continue even if a Leasehold node does not respond or cannot read the main etcd")
 	return command
 }
@@ -228,12 +228,13 @@ func moveBackCommand() *cobra.Command {
 		Long: `Copy the Leases to the main etcd and make it their store again. Leasehold proxies requests to etcd until you run "leasehold move finish".
 
 First disable the watch cache for Leases, restarting one kube-apiserver at a time ("leasehold kubernetes patch config --watch-cache=false").
-After this command, restart them with the watch cache and without Leasehold's entry in --etcd-servers-overrides ("leasehold kubernetes patch config --undo"), and run "leasehold move finish".
+After this command, enable the watch cache again and remove Leasehold's entry from --etcd-servers-overrides: "leasehold kubernetes patch config --undo"
+makes both changes. Restart the kube-apiservers, then run "leasehold move finish".
 
 The Leases' resourceVersions will decrease, and so will fencing tokens that are based on them.
 
 Every informer will relist the Leases, and kube-controller-manager sees no node heartbeats during its relist. With many thousands of
-nodes, raise its --node-monitor-grace-period first. With Kubernetes 1.37 or later, restart kube-controller-manager afterwards. Otherwise a
+Kubernetes nodes, raise kube-controller-manager's --node-monitor-grace-period first. With Kubernetes 1.37 or later, restart kube-controller-manager afterwards. Otherwise a
 Kubernetes node that has just failed stays Ready.`,
 		Example: `  # Roll back to etcd
   leasehold move back --kubeconfig admin.kubeconfig`,

@@ -24,14 +24,14 @@ import (
 // whichRecoveryHelp is part of the help of each command that it names.
 const whichRecoveryHelp = `Choose the command by what was lost:
 
-  one node's data; a majority still runs     leasehold repair
-  one host; a majority still runs            see leasehold cluster --help
-  a majority; one data directory is intact   leasehold recover
-  all data, or the data is wrong             leasehold snapshot restore`
+  one node's data (a majority still runs)     leasehold repair
+  one host (a majority still runs)            see leasehold cluster --help
+  a majority (one data directory is intact)   leasehold recover
+  all data, or the data is wrong              leasehold snapshot restore`
 
 // replacementHelp is part of the help of recover and snapshot restore.
 const replacementHelp = `The old data is moved to replaced-TIME/ in the data directory. If the command is interrupted, run it again. Proxies and clients
-need no change, and fencing tokens keep rising if this host's clock is correct. Old nodes stop serving once they connect to this node.
+need no change, and fencing tokens keep rising if this host's clock is correct. Nodes of the old cluster stop serving once they connect to this node.
 
 Then return to three voters: run "leasehold repair --config" on each old host that still works, and replace the others with
 "leasehold init --join HOST --replace ID".`
@@ -49,7 +49,7 @@ this node are lost, and writes that were never acknowledged may take effect. If 
 
 ` + whichRecoveryHelp + `
 
-To recover, on the survivor that "leasehold status" names:
+To recover, run "leasehold status", which names the surviving node to use. On that node's host:
 
   1. Stop the node. Leave other survivors running: the command fails if
      they have a newer log or can form a quorum.
@@ -59,8 +59,12 @@ To recover, on the survivor that "leasehold status" names:
 ` + replacementHelp + `
 
 Without a configuration file, use --from, --to, --id, --initial-cluster and --the-others-are-lost. The --from directory is not
-modified. If --initial-cluster names only this node, the command fails while any old member is running. Start the node within an hour. At its
-first start, the node checks again that no old member is running. If --initial-cluster names several nodes, old members are not checked: start the other nodes with
+modified.
+
+If --initial-cluster names only this node, the command fails while any old member is running. Start the node within an hour. At its
+first start, the node checks again that no old member is running.
+
+If --initial-cluster names several nodes, the command does not check whether old members are running. Start the other new members with
 empty data directories and the same --initial-cluster.`,
 		Example: `  # Make this host's stopped node a new cluster
   leasehold recover --config /etc/leasehold/serve.yaml`,
@@ -112,7 +116,8 @@ The new cluster does not know about Leases acquired after the backup, and may gr
 those Leases expire. A job with "leasehold lock --once" that ran after the backup can run again. Clients that watch Leases list them again.
 
 Without a configuration file, use --data-dir, --id and --initial-cluster. Start the other members with empty data directories
-and the same --initial-cluster. In this mode, old nodes can keep serving: the command checks only those in --former-members.`,
+and the same --initial-cluster. Make sure that all old nodes are stopped: in this mode, the command checks only those in --former-members,
+and any others could keep serving.`,
 		Example: `  # Restore a backup on this host's stopped node
   leasehold snapshot restore leases.backup --config /etc/leasehold/serve.yaml`,
 		Args: cobra.ExactArgs(1),
@@ -152,7 +157,7 @@ func (f *restoreFlags) add(command *cobra.Command, dir string) {
 	flags.StringVar(&f.dir, dir, "", "without --config: data directory to prepare, which must be new or empty")
 	flags.StringVar(&f.id, "id", "", "without --config: ID of this node, which must be the lowest in --initial-cluster")
 	setting.Pairs(flags, &f.initial, "initial-cluster", "without --config: all members of the new cluster and their peer addresses, as ID=HOST:PORT,...")
-	setting.List(flags, &f.former, "former-members", "peer addresses (host:port) of old members that are not listed in --config or in the data directory")
+	setting.List(flags, &f.former, "former-members", "peer addresses (host:port) of old members to check, in addition to those listed in the --config file or the data directory")
 	flags.Uint64Var(&f.bump, "revision-bump", 0, "start the new cluster at the old data's revision plus this amount (default: start at the current Unix time in microseconds)")
 	flags.BoolVar(&f.force, "force", false, "continue even if other nodes still have a leader or have newer data; their newer data is lost")
 }
@@ -164,7 +169,7 @@ func (f *restoreFlags) recovery(cmd *cobra.Command) (r cluster.Recovery, err err
 	}
 	for _, at := range f.former {
 		if !r.InPlace && (len(f.initial) != 1 || f.force) {
-			return r, errors.New("--former-members needs --config, unless --initial-cluster names only this node and --force is not set")
+			return r, errors.New("--former-members needs --config. Without --config, it is allowed only if --initial-cluster names just this node and --force is not set")
 		}
 		if err := admin.CheckAddress(at); err != nil {
 			return r, fmt.Errorf("--former-members: %w", err)

@@ -59,11 +59,16 @@ If the command fails, run it again.
 
 "leasehold recover" and "leasehold snapshot restore" create a new cluster. To add an old node to the new cluster, run this command with --config. No kubeconfig is needed, and the old files go to replaced-TIME/.
 
-To return to the old cluster instead, stop the new cluster's node and start the old nodes. Then run this command on the new node's host, with --abandon-recovery and a kubeconfig.
+To return to the old cluster instead, stop the node that you recovered or restored, and start the old nodes. Then run this command on the
+stopped node's host, with --config, --abandon-recovery and a kubeconfig.
 
-With --check, the command changes nothing, and exits with 0 only if a repair is needed and possible. With --check and --config, the node
-may still be running; the command then only checks whether there is a recovered or restored cluster for the node to join. With --check and
---abandon-recovery, it only checks that the node is stopped or has no other members, and that the new cluster is not running elsewhere.`,
+With --check, the command changes nothing, and exits with 0 only if a repair is needed and possible.
+
+With --check and --config, you can leave the node running. For a running node, the command only checks whether there is a recovered or
+restored cluster to join.
+
+With --check and --abandon-recovery, the command only checks that the node is either stopped or the only member of its cluster, and that the
+new cluster is not running on another host.`,
 		Example: `  # Repair n3, whose data is corrupt
   leasehold repair --data-dir /var/lib/leasehold --id n3 \
     --kubeconfig admin.kubeconfig
@@ -175,7 +180,7 @@ func (r *repairing) ofSound(ctx context.Context) (advice string, member bool) {
 	away := fmt.Sprintf("move the contents of %s elsewhere", r.dir)
 	members, err := r.members(ctx)
 	if err != nil {
-		return fmt.Sprintf("Failed to check whether the data belongs to the running cluster: %v\nUnless you are completing or abandoning a recovery or restore:\n  1. %s\n"+
+		return fmt.Sprintf("Failed to check whether the data belongs to the running cluster: %v\nIf you are not in the middle of a recovery or restore, or of abandoning one, do the following:\n  1. %s\n"+
 			"  2. if the node logs an error about another data directory or a restore, its data is from another cluster, so %s", err, start, away), false
 	}
 	own, err := cluster.IncarnationOf(r.dir)
@@ -184,12 +189,12 @@ func (r *repairing) ofSound(ctx context.Context) (advice string, member bool) {
 	case err != nil:
 		return err.Error(), false
 	case i < 0:
-		return fmt.Sprintf("However, %s is not a member of the cluster (%s). To add the node:\n  1. %s\n  2. start the node with `leasehold serve --join %s`",
+		return fmt.Sprintf("However, %s is not a member of the cluster (members: %s). To add the node:\n  1. %s\n  2. start the node with `leasehold serve --join %s`",
 			r.id, memberIDs(members), away, printable.ShellWord(strings.Join(peerAddresses(members, r.id), ","))), false
 	case members[i].Incarnation == own:
 		return start, true
 	}
-	return fmt.Sprintf("However, the cluster (%s) has recorded a different data directory for %s, so this data is from another cluster or from before a restore.\nStart %s with its current data directory. If that directory is lost:\n  1. %s\n  2. run this command again with --data-is-lost", memberIDs(members), r.id, r.id, away), false
+	return fmt.Sprintf("However, the cluster (members: %s) has recorded a different data directory for %s, so this data is from another cluster or from before a restore.\nStart %s with the data directory that it last used in this cluster. If that directory is lost:\n  1. %s\n  2. run this command again with --data-is-lost", memberIDs(members), r.id, r.id, away), false
 }
 
 func (r *repairing) say(format string, args ...any) {

@@ -242,7 +242,7 @@ func TestRepairTellsWhatToDoWithWholeData(t *testing.T) {
 	require.NoError(t, err)
 	for incarnation, says := range map[string]string{
 		strings.TrimSpace(string(own)): "the node's data is intact\nstart node-2 with `leasehold serve`",
-		"OTHER": "Start node-2 with its current data directory. If that directory is lost:\n  1. move the contents of " + dir +
+		"OTHER": "Start node-2 with the data directory that it last used in this cluster. If that directory is lost:\n  1. move the contents of " + dir +
 			" elsewhere\n  2. run this command again with --data-is-lost",
 		"": "start the node with `leasehold serve --join h1:7543,h3:7543`",
 	} {

@@ -48,7 +48,7 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 		return fmt.Errorf("nothing was done: %w\nto go back to the old cluster, see %s", err, abandonPage)
 	case errors.Is(err, cluster.ErrRefused):
 		if failed := r.run(ctx); failed != nil {
-			return fmt.Errorf("%w\nThe node could not join a new cluster either: %v\n%s", failed, err, ifNewCluster)
+			return fmt.Errorf("%w\nThe command also looked for a recovered or restored cluster, but the node could not join one: %v\n%s", failed, err, ifNewCluster)
 		}
 		return nil
 	case err != nil:

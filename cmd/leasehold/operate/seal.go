@@ -35,12 +35,12 @@ func moveSealCommand() *cobra.Command {
 	var s sealing
 	command := &cobra.Command{
 		Use:   "seal FILE [--endpoints URL,...]",
-		Short: "Back up the old Leases in etcd, then make them unreadable",
+		Short: "Save etcd's old Leases to a file, then make them unreadable",
 		Long: `Seal the old Leases that a migration leaves in the Kubernetes cluster's main etcd. The command saves them to FILE, then overwrites them with a value that kube-apiserver cannot decode. Run it after
 "leasehold move cut", and keep FILE: "leasehold move unseal" needs it to undo the seal.
 
-If a kube-apiserver then loses its --etcd-servers-overrides, its Lease requests fail instead of electing a second leader. The error
-mentions Leasehold and the fix. If an older release sealed the Leases, run this command again to add that error message.
+If a kube-apiserver then loses its --etcd-servers-overrides, its Lease requests fail, so no second leader can be elected from etcd's old Leases.
+The error mentions Leasehold and the fix. If an older Leasehold release sealed the Leases, run this command again to add that error message.
 
 Leases that are created after the cutover are not protected, because etcd has no copy to seal. The kube-apiservers' own identity Leases are not
 sealed: if a kube-apiserver renews its identity Lease directly in etcd, Leasehold raises an alarm.` + staticPodHelp,
@@ -92,7 +92,7 @@ func (s *sealing) run(cmd *cobra.Command) error {
 	if err != nil {
 		return client.explain(err)
 	}
-	fmt.Fprintf(out, "to overwrite in etcd at %s: %d objects under %s; %d are already sealed (made unreadable)\n",
+	fmt.Fprintf(out, "to overwrite in etcd at %s: %d objects under %s; another %d are already sealed (made unreadable)\n",
 		printable.Line(client.endpoints), len(readable), printable.Line(sealedRange(client, status)), len(sealed))
 	if s.dryRun {
 		return nil
@@ -157,7 +157,7 @@ func (s *sealing) save(cmd *cobra.Command, client *etcdClient, gate string, revi
 	if filekind.Of(s.target.file) == filekind.Backup {
 		manifest, saved, err := backup.Read(s.target.file)
 		if !s.target.force && (err != nil || manifest.Node != sealNode) {
-			return fmt.Errorf("%s is an existing backup that is corrupt or was not saved by `leasehold move seal`: choose another file, or add --force", s.target.file)
+			return fmt.Errorf("%s is an existing backup that is corrupt or was not saved by `leasehold move seal`: choose another file, or add --force to overwrite it", s.target.file)
 		}
 		if err == nil && manifest.Node == sealNode {
 			earlier = savedValues(client, saved, sealed)
@@ -204,7 +204,7 @@ func moveUnsealCommand() *cobra.Command {
 		Long: `Undo "leasehold move seal": for each Lease that is still sealed in the main etcd, restore the value from FILE. Leasehold does not need
 to be running.
 
-These are the values from the time of the cutover. To write newer ones to etcd, use "leasehold move back" or, with a backup of Leasehold,
+The restored values date from the cutover. To write newer ones to etcd, use "leasehold move back" or, with a backup of Leasehold,
 "leasehold snapshot to-etcd".` + staticPodHelp,
 		Example: `  # Restore the sealed Leases
   leasehold move unseal leases.sealed \

@@ -43,7 +43,7 @@ func snapshotSaveCommand() *cobra.Command {
 verified before it replaces an earlier one. It contains no certificates and no list of members.
 
 The command needs a user with the role leasehold:operator, such as the one in the admin.kubeconfig that "leasehold init" writes. It reads
-from any node that is ready, or only from the server of --context.` + staticPodHelp,
+from any node that is ready. With --context, it reads only from that kubeconfig context's server.` + staticPodHelp,
 		Example: `  # Back up the cluster
   leasehold snapshot save leases.backup --kubeconfig admin.kubeconfig
 

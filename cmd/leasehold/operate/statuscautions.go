@@ -44,7 +44,7 @@ func cautions(nodes []admin.Node, now time.Time) []caution {
 					n.ID, strings.Join(n.ReplacedFiles, ", "))})
 		}
 		if len(flags) > 0 {
-			all = append(all, caution{fmt.Sprintf("a restart of %s would fail (%s) because a file is invalid; the running node still uses the previous %s", n.ID, strings.Join(flags, ", "), kept),
+			all = append(all, caution{fmt.Sprintf("a restart of %s would fail because a file in %s is invalid; the running node still uses the previous %s", n.ID, strings.Join(flags, ", "), kept),
 				strings.Join(details, "\n\n")})
 		}
 	}

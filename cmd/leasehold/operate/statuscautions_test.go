@@ -36,7 +36,7 @@ func TestTheStatusTellsWhatWillGoWrong(t *testing.T) {
 		{func(nodes []admin.Node) {
 			nodes[1].Unusable = []admin.UnusableFile{{Flag: "rbac-path", Reason: "roles.yaml: line 3"}}
 		},
-			"a restart of n2 would fail (--rbac-path) because a file is invalid; the running node still uses the previous permissions", "roles.yaml: line 3"},
+			"a restart of n2 would fail because a file in --rbac-path is invalid; the running node still uses the previous permissions", "roles.yaml: line 3"},
 		{func(nodes []admin.Node) { nodes[0].ReviewFailure, nodes[2].ReviewFailure = "refused", "Unauthorized" },
 			"authorization reviews fail on n1, n3", "Unauthorized"},
 		{func(nodes []admin.Node) {

@@ -44,7 +44,7 @@ func quotaCautions(nodes []admin.Node) []caution {
 	if used < quotaNearlyUsed {
 		return nil
 	}
-	return []caution{{fmt.Sprintf("%.0f%% of the quota of %s is used", 100*used, n.ID),
+	return []caution{{fmt.Sprintf("%.0f%% of the storage quota of %s is used", 100*used, n.ID),
 		n.ID + " may reject writes that create or enlarge objects once its storage quota is full. Delete objects, or raise --quota-bytes and add memory and disk space"}}
 }
 

@@ -18,7 +18,7 @@ func TestStatusShowsTheLowestQuotaAndTheLargestNamespace(t *testing.T) {
 	assert.Empty(t, quotaCautions([]admin.Node{older, roomy}))
 	all := []admin.Node{older, roomy, tight}
 	assert.Equal(t, `stored: 9.0 MiB of 10.0 MiB; largest namespace: "team\x1b", 8.0 MiB`, usageLine(all))
-	assert.Equal(t, "90% of the quota of n3 is used", quotaCautions(all)[0].short)
+	assert.Equal(t, "90% of the storage quota of n3 is used", quotaCautions(all)[0].short)
 }
 
 func TestStatusBlamesNoNamespaceForALeakOverMany(t *testing.T) {
@@ -44,6 +44,6 @@ func TestStatusDoesNotSayThatAFullStoreRejectsEveryNamespace(t *testing.T) {
 	n.ID, n.Usage = "n1", admin.Usage{Bytes: 104 << 20, Quota: 100 << 20}
 	assert.Equal(t, "stored: 104.0 MiB of 100.0 MiB", usageLine([]admin.Node{n}))
 	warning := quotaCautions([]admin.Node{n})[0]
-	assert.Equal(t, "104% of the quota of n1 is used", warning.short)
+	assert.Equal(t, "104% of the storage quota of n1 is used", warning.short)
 	assert.Contains(t, warning.detail, "n1 may reject writes that create or enlarge objects")
 }

@@ -64,7 +64,7 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 	case s.leader == "" && s.members == 0:
 		awaited := "see below"
 		if len(s.silent) > 0 {
-			awaited = "start " + strings.Join(s.silent, ", ") + " (not needed if you have just recovered or restored a node below as a single-node cluster)"
+			awaited = "start " + strings.Join(s.silent, ", ") + " (unless you have just recovered or restored one of the listed nodes as a single-node cluster)"
 		}
 		return "NOT SERVING: the cluster has not formed yet, and forms once all its members are running; " + awaited, false
 	case s.leader == "" && len(s.missing) == 0:

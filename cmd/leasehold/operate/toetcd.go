@@ -28,7 +28,7 @@ func snapshotToEtcdCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "to-etcd FILE [--endpoints URL,...]",
 		Short: "Restore the Leases of a backup to a Kubernetes cluster's etcd",
-		Long: `Write the Leases of the backup in FILE, or on standard input if FILE is "-", to a running etcd or kine. They replace Leases with the
+		Long: `Copy the Leases from the backup FILE ("-" for standard input) to a running etcd or kine. They replace Leases with the
 same names. The identity Leases of Leasehold's nodes are skipped. If the command fails, run it again.
 
 Stop all kube-apiservers first. To roll back without downtime, use "leasehold move back" instead.
@@ -36,8 +36,8 @@ Stop all kube-apiservers first. To roll back without downtime, use "leasehold mo
 The objects get new resourceVersions from etcd. If those are lower than Leasehold's, restart every client that watches Leases, or it will
 receive no more events.
 
-Add --lease-candidates if kube-apiserver stored LeaseCandidates in Leasehold too. Without this flag, the command deletes no LeaseCandidates. It also skips
-LeaseCandidates whose resourceVersion is not above etcd's revision, which may be outdated copies.` + staticPodHelp,
+Add --lease-candidates if kube-apiserver stored LeaseCandidates in Leasehold too. Without this flag, the command deletes no LeaseCandidates,
+and writes only those whose resourceVersion is above etcd's revision, because the others may be outdated.` + staticPodHelp,
 		Example: `  # Replace the Leases of a kubeadm cluster with those of a backup
   leasehold snapshot to-etcd leases.backup --prune \
 ` + etcdFlagsExample,
@@ -66,7 +66,7 @@ LeaseCandidates whose resourceVersion is not above etcd's revision, which may be
 	flags.register(command.Flags())
 	command.Flags().BoolVar(&scope.prune, "prune", false, "also delete Leases in etcd that are not in the backup")
 	command.Flags().BoolVar(&scope.candidates, "lease-candidates", false, "also write all LeaseCandidates, and with --prune, delete those that are not in the backup")
-	command.Flags().BoolVar(&force, "force", false, "write even if etcd has no namespaces or Leases under --etcd-prefix, or --prune would delete all Leases")
+	command.Flags().BoolVar(&force, "force", false, "write even if etcd has no namespaces or Leases under --etcd-prefix, or if --prune would delete all Leases")
 	return command
 }
 
@@ -102,7 +102,7 @@ func copyToEtcd(ctx context.Context, out io.Writer, client *etcdClient, state *f
 		changes = append(changes, diff.deletes...)
 	}
 	if err := writeAll(ctx, client, changes); err != nil {
-		return fmt.Errorf("%w\nOnly some objects may have been written. To finish, run the command again", err)
+		return fmt.Errorf("%w\nThe backup may have been only partly written. To finish, run the command again", err)
 	}
 	fmt.Fprintf(out, "wrote %d objects to etcd; %d were already up to date\n", len(diff.puts), diff.equal)
 	if scope.prune {

@@ -129,14 +129,14 @@ func TestChangeOfTheMembersNamesTheClientsThatDependOnTheirNewFiles(t *testing.T
 		}
 		return found
 	}
-	const listed, exposed = `copy (\w+)\S* `, `copies of (\w+).kubeconfig from before n4 was added list only 1 of the 3 members. Clients with those copies cannot fail over`
+	const listed, exposed = `copy (\w+)\S* `, `copies of (\w+).kubeconfig that were made before node n4 was added contain only 1 of the 3 members. Clients with those copies cannot fail over`
 	assert.Equal(t, []string{"admin", "early"}, names(listed, messages(t, "init --join d e")))
 	run(t, "kubeconfig --user late --lock job")
 	assert.NotContains(t, messages(t, "init --remove n1"), "cannot fail over")
 	out := messages(t, "init --remove n2")
 	assert.Equal(t, []string{"admin", "early", "late"}, names(listed, out))
 	assert.Equal(t, []string{"admin", "early"}, names(exposed, out))
-	assert.Contains(t, out, "retired n2 on b")
+	assert.Contains(t, out, "marked node n2 (on b) as retired")
 	assert.NotContains(t, out, "wrote")
 	servers, _, _ := viewOf(t, "early")
 	assert.Equal(t, map[string]string{"cluster": "c:7443", "node-3": "c:7443", "node-4": "d:7443", "node-5": "e:7443"}, servers)

@@ -45,7 +45,9 @@ func configBundleCommand(check bundle.Checker) *cobra.Command {
 command does not contact the hosts. Use it for hosts without ssh: copy each bundle to its host, and run "leasehold config install" there.
 
 The command also writes the script deliver.sh in --dir. The script passes its arguments to "leasehold config deliver", and then runs
-"leasehold status". With BUNDLE arguments, the command only rewrites those bundles.`,
+"leasehold status".
+
+With BUNDLE arguments, the command only rewrites those bundles.`,
 		Example: `  # Write the bundles of all hosts
   leasehold config bundle`,
 		RunE: runE(&i, func(_ *cobra.Command, files []string) error { return site.Bundle(&i, files) }),
@@ -63,10 +65,14 @@ func configDeliverCommand(check bundle.Checker) *cobra.Command {
 on one host at a time. A host counts as updated only after it confirms that it has the new files.
 
 The command also completes pending operations. After "leasehold init", it starts new nodes and removes retired nodes from the cluster. After
-"leasehold config adopt", it imports the edits made on the hosts. With a host's BUNDLE, such as host1.tar, it updates only that host.
+"leasehold config adopt", it imports the edits made on the hosts.
+
+To update only one host, pass its BUNDLE, such as host1.tar.
 
 If any host rejects the change, only new certificate revocations are installed. If a host is unreachable, the other hosts get the whole
-change. In both cases the command fails, and is safe to rerun. On a terminal, it asks for confirmation if the change removes a permission.`,
+change. In both cases the command fails, and is safe to rerun.
+
+On a terminal, the command asks for confirmation if the change removes a permission.`,
 		Example: `  # Preview a change, and then install it
   leasehold config deliver --dry-run
   leasehold config deliver
@@ -82,7 +88,7 @@ change. In both cases the command fails, and is safe to rerun. On a terminal, it
 	flags.BoolVar(&d.DryRun, "dry-run", false, "change no host; exit with 0 if nothing would change, 3 if something would, and 4 if anyone would lose a permission")
 	flags.BoolVar(&d.Yes, "yes", false, "do not ask for confirmation if the change removes a permission")
 	flags.StringArrayVar(&d.Unrevoke, "unrevoke", nil, "allow undoing the revocation of this user, node ID or certificate fingerprint")
-	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host; the check of a host may take 3 times as long, and the installation 12 times")
+	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host; checking a host is limited to 3 times this value, and installing on it to 12 times")
 	flags.StringVar(&d.Only, "only", "", `set to "certificates" to install only the nodes' renewed certificates; a host that rejects them does not block the other hosts`)
 	flags.StringVar(&d.Remove, "remove", "", "ID of a node to remove from the cluster; cluster.yaml must mark it as retired (used by the scripts that \"leasehold init\" writes)")
 	flags.StringArrayVar(&d.Add, "add", nil, "ID of a new node to install and start after the other nodes are updated (used by the scripts that \"leasehold init\" writes)")
@@ -97,8 +103,8 @@ func configAdoptCommand(check bundle.Checker) *cobra.Command {
 		Long: `Update --dir with the settings, RBAC files, tokens and OIDC configuration that were edited on the hosts. Do this after any edit on a host,
 and once for a cluster that was created with v0.4.0 or earlier.
 
-Without arguments, the command only saves its steps as deliver.sh in --dir. The next "leasehold config deliver" then exports the files of
-each host, passes them to this command, and delivers the result. To cancel that, delete deliver.sh.
+Without arguments, the command only schedules the import, by writing deliver.sh in --dir. The next "leasehold config deliver" then fetches
+each host's files, imports them, and delivers the result. To cancel the import, delete deliver.sh.
 
 The value that most hosts have becomes the shared setting, and any other value becomes a per-node override. If hosts differ in permissions or
 credentials, or an edit conflicts with a change in --dir, the command changes nothing unless you specify --prefer.`,

@@ -22,19 +22,19 @@ func InitCommand() *cobra.Command {
   HOST.tar          the files of one host, for an installation without ssh
 
 By default, each host needs sudo and the leasehold package (.deb or .rpm). With --no-package it needs only the leasehold binary in PATH, and
-any user can run it. A node listens for clients on PORT (default 7443) and for its peers on PORT+100. USER is the ssh user.
+any user can run the node. A node listens for clients on PORT (default 7443) and for its peers on PORT+100. USER is the ssh user.
 
 To change the membership, run one of these in the same directory, and then "leasehold config deliver". NODE is a node ID or a host:
 
   leasehold init --join HOST                  add a node
-  leasehold init --join HOST --replace NODE   replace a node, on any host
+  leasehold init --join HOST --replace NODE   replace NODE with a new node on HOST
   leasehold init --remove NODE                remove a node
 
 These commands rewrite the kubeconfigs, and list those that you must copy to the clients. "leasehold config deliver" revokes the certificates
 of a removed node. A majority of the nodes must be running; otherwise see "leasehold recover". If you replace the only node, init prints the
 steps to restore a backup instead.
 
-If pki/ is lost and has no backup, rerun init with --adopt, the original flags, and the hosts that are up. "leasehold config deliver" then
+If pki/ is lost and has no backup, rerun init with its original flags plus --adopt, and list only the hosts that are up. "leasehold config deliver" then
 rebuilds pki/ from the hosts, without the CA keys. Afterwards, replace the CAs with "leasehold pki rotate start --lost-keys".`,
 		Example: `  # Create a cluster on three hosts that have the package
   leasehold init root@host1 root@host2 root@host3

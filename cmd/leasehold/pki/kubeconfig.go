@@ -41,10 +41,12 @@ copy the file to the client. To get a certificate and key as separate files, use
 denied access to all other Leases. The permission is stored in the certificate, so the nodes need no change.
 
 leasehold commands, and Go programs that use leaselock.LoadConfig, fail over between the nodes by themselves. For any other client, add
---local-proxy, and start the proxy on its machine with the printed command.
+--local-proxy, and run the printed command on the client's machine to start the proxy.
 
-To renew the certificate, which expires after one year by default, run the command again with --user and --force. This keeps the locks,
-groups, namespace and proxy, even if you have moved the file, and updates the node list. For a revoked user, specify --lock or --group again.
+To renew the certificate, which expires after one year by default, run the command again with --user and --force. This updates the node list.
+The previous --lock, --group, --namespace and --local-proxy settings are kept, even if you have moved the file. For a revoked user, specify
+--lock or --group again.
+
 A running "leasehold lock" reloads the file. To replace the file atomically on another host, copy it next to the old file and rename it.
 
 The servers are those that init recorded in --dir, unless you specify --server. The current context, "cluster", points to the load
@@ -116,7 +118,7 @@ balancer or the first server. Each node also has its own context, such as node-2
 			out := fileset.Set{Force: place.Force}
 			out.Add(file, data, 0o600)
 			if local && by.TryName("127.0.0.1", time.Now()) != nil {
-				return fmt.Errorf("--local-proxy: the CA %s is not permitted to sign 127.0.0.1, so clients could not verify the nodes at that address", by.Files.Cert)
+				return fmt.Errorf("--local-proxy: the CA %s is not permitted to sign certificates for 127.0.0.1, so clients could not verify the nodes at that address", by.Files.Cert)
 			}
 			if noted.NeedsProxyBundle(contexts[0].URL) && (local || len(servers) == 0) {
 				if err := proxy.AddBundle(&out, by.PEM); err != nil {

@@ -35,7 +35,7 @@ func TestLocalProxyThatCannotWorkChangesNothing(t *testing.T) {
 		"cannot be combined with --server":          {"init a", "--server https://a"},
 		"where you ran `leasehold init`":            {"pki init", ""},
 		"a node already uses the proxy's port 7493": {"init a:7493", ""},
-		"not permitted to sign 127.0.0.1":           {"init a --ca-cert own.crt --ca-key own.key", "--ca-cert own.crt --ca-key own.key"},
+		"to sign certificates for 127.0.0.1":        {"init a --ca-cert own.crt --ca-key own.key", "--ca-cert own.crt --ca-key own.key"},
 	} {
 		t.Chdir(t.TempDir())
 		limitedAuthority(t, "own", func(c *x509.Certificate) { c.PermittedIPRanges = network("10.0.0.0/8") })

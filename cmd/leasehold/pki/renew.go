@@ -16,18 +16,21 @@ func pkiRenewCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "renew",
 		Short: "Renew the certificates of all nodes, or of clients",
-		Long: `Renew the certificates of all nodes that "leasehold init" created: server, peer and, for kubeadm, the etcd port. It also renews
-admin.kubeconfig. Run this command where you ran init, and then run "leasehold config deliver".
+		Long: `Renew the certificates of all nodes that "leasehold init" created, and admin.kubeconfig. Each node has a server certificate, a peer
+certificate and, with kubeadm, a certificate for its etcd port.
+
+Run this command where you ran init, and then run "leasehold config deliver".
 
 The certificates have the same names and validity period as before, and the nodes reload them without a restart. For hosts without ssh, the
 new files are in HOST-renewed.tar.
 
-A certificate is due for renewal in the last third of its validity period. --clients renews the due or expired certificates in kubeconfigs
-and in files from "leasehold pki user", updates the node list in all kubeconfigs, and prints which files to copy to the clients. It skips
-revoked or replaced certificates, and re-creates missing files.
+A certificate is due for renewal in the last third of its validity period.
 
---if-due changes nothing until the certificate of a node or of admin.kubeconfig is due. For the nodes, it writes the script renew.sh, which
-installs only certificates on the hosts, and deletes itself when it succeeds.
+With --clients, the command renews the due or expired certificates in kubeconfigs and in files from "leasehold pki user", unless they were
+revoked or replaced. It also re-creates missing files, updates the node list in all kubeconfigs, and prints which files to copy to the clients.
+
+With --if-due, nothing changes unless a node or admin certificate is due. If node certificates are renewed, run the generated script renew.sh
+instead of "leasehold config deliver". The script installs the certificates on the hosts, changes no settings, and deletes itself on success.
 
 To renew one node or change its names, use "leasehold pki node --force". To renew one client, use "leasehold kubeconfig --force".`,
 		Example: `  # Renew all nodes

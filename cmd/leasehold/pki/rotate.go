@@ -13,7 +13,7 @@ func pkiRotateCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "rotate start|switch|finish",
 		Short: "Replace the CAs and all certificates",
-		Long: `Replace both CAs and all certificates of a cluster that "leasehold init" created, without a restart. Run the phases in order:
+		Long: `Replace the CA, the peer CA and all certificates of a cluster that "leasehold init" created, without a restart. Run the phases in order:
 
   start    creates the new CAs; nodes and clients trust the old and the new ones
   switch   nodes and clients get certificates from the new CAs
@@ -25,7 +25,7 @@ name, groups and expiry date. Revoked certificates are not replaced.
 
 To rotate to your own CAs, pass --ca-cert and --peer-ca-cert to "start", which copies the CAs to --dir.
 
-If the keys of the current CAs are lost, add --lost-keys to "start". The new CA then signs client certificates immediately, and you must give
+If the keys of the current CAs are lost, add --lost-keys to "start". Client certificates then come from the new CA at once, and you must give
 each client a new kubeconfig before "switch". If all of --dir is lost, first rebuild it with "leasehold init --adopt".`,
 		Example: `  # Run the first phase
   leasehold pki rotate start

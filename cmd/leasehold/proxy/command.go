@@ -39,8 +39,9 @@ func Command() *cobra.Command {
 A Kubernetes client connects to a single URL. Point it at the load balancer, which checks each node's /readyz, sends new
 connections to the ready nodes, and closes the connections to a node that fails, so that clients reconnect in time to keep their Leases.
 
-TLS is passed through, so the nodes' certificates must include the name or address that clients use for the load balancer. They include
-127.0.0.1, for a proxy on the client's own machine: see "leasehold kubeconfig --local-proxy". Add any other name with --name of "leasehold init" or "leasehold pki node".
+TLS is passed through, so the nodes' certificates must include the name or address that clients use for the load balancer. They already
+include 127.0.0.1, for a proxy on the client's own machine: see "leasehold kubeconfig --local-proxy". To add another name, pass --name to
+"leasehold init" or "leasehold pki node".
 
 The load balancer is configured only by flags. It does not read the LEASEHOLD_* environment variables or the configuration file of
 "leasehold serve".`,
@@ -113,7 +114,7 @@ The load balancer is configured only by flags. It does not read the LEASEHOLD_* 
 	flags.StringVar(&listen, "listen", "127.0.0.1:7493", "host:port to listen on for clients")
 	flags.StringVar(&nodes.path, "kubeconfig", "", "kubeconfig to read the backends and their CA from (the contexts named node-*). The file is reloaded when it changes, and its credentials are not used")
 	flags.StringVar(&nodes.context, "context", "", "context in --kubeconfig that selects the cluster (default the current context)")
-	flags.BoolVar(&idleChecks, "idle-checks", true, "run health checks even when no client is connected; if false, the checks pause from about 10s after the last client disconnects until a client connects")
+	flags.BoolVar(&idleChecks, "idle-checks", true, "run health checks even when no client is connected; if false, the checks stop about 10s after the last client disconnects, and resume when one connects")
 	setting.List(flags, &config.Backends, "backends", "comma-separated host:port of each node's API (required without --kubeconfig)")
 	setting.List(flags, &config.ForwardPorts, "forward-port", "port on the nodes to forward connections to, such as the etcd port. Specify one port for all backends, or one per backend. Health checks still use the ports in --backends (default the ports in --backends)")
 	flags.StringVar(&caFile, "ca-file", "", "PEM file with the CA of the nodes' serving certificates (required without --kubeconfig)")

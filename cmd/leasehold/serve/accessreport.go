@@ -31,9 +31,9 @@ func (ac *accessControl) inForce() map[string]string {
 }
 
 var (
-	reloadFailures = prometheus.NewDesc("leasehold_config_reload_failures_total", "Failed reloads of changed configuration files, by the flag that names the files, such as rbac-path.", []string{"flag"}, nil)
-	reloadStale    = prometheus.NewDesc("leasehold_config_stale", "1 if a changed configuration file is invalid, so that its previous contents are still in use, by the flag that names the file.", []string{"flag"}, nil)
-	reloadSuccess  = prometheus.NewDesc("leasehold_config_last_success_timestamp_seconds", "When a configuration file was last loaded, as a Unix timestamp, by the flag that names the file.", []string{"flag"}, nil)
+	reloadFailures = prometheus.NewDesc("leasehold_config_reload_failures_total", "Failed reloads of changed configuration files. The label is the file's flag, such as rbac-path.", []string{"flag"}, nil)
+	reloadStale    = prometheus.NewDesc("leasehold_config_stale", "1 if a changed configuration file is invalid, so that its previous contents are still in use. The label is the file's flag, such as rbac-path.", []string{"flag"}, nil)
+	reloadSuccess  = prometheus.NewDesc("leasehold_config_last_success_timestamp_seconds", "When a configuration file was last loaded, as a Unix timestamp. The label is the file's flag, such as rbac-path.", []string{"flag"}, nil)
 	issuerReady    = prometheus.NewDesc("leasehold_token_issuer_ready", "Whether the keys of a JWT (OIDC) issuer in --authentication-config have been loaded. Until then, the issuer's current configuration is not in effect.", []string{"issuer"}, nil)
 	clientDaysLeft = prometheus.NewDesc("leasehold_client_certificate_days_left",
 		"Days until a user's most recently used client certificate expires; negative once expired. Reported for at most 100 certificates that are close to expiry.", []string{"user"}, nil)

@@ -143,8 +143,8 @@ func (m *settingsMonitor) fileAndClockDifferences() (differs map[string][]string
 }
 
 var (
-	configDiffers = prometheus.NewDesc("leasehold_config_differs", "Number of members whose copy of a configuration file differs from this node's, by the flag that names the file.", []string{"flag"}, nil)
-	clockDiffers  = prometheus.NewDesc("leasehold_clock_difference_seconds", "Largest difference between this node's clock and another member's. The actual difference is at least this large.", nil, nil)
+	configDiffers = prometheus.NewDesc("leasehold_config_differs", "Number of members whose copy of a configuration file differs from this node's. The label is the file's flag, such as rbac-path.", []string{"flag"}, nil)
+	clockDiffers  = prometheus.NewDesc("leasehold_clock_difference_seconds", "Lower bound on the largest difference between this node's clock and another member's.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.

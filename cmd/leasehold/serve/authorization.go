@@ -28,11 +28,11 @@ type AuthorizationConfig struct {
 
 func (c *AuthorizationConfig) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.Kubeconfig, "authorization-kubeconfig", "",
-		"kubeconfig of a Kubernetes cluster that authorizes, by SubjectAccessReview, requests that the local RBAC rules do not allow")
+		"kubeconfig of a Kubernetes cluster to ask, with a SubjectAccessReview, when the local RBAC rules do not allow a request")
 	flags.DurationVar(&c.AllowedTTL, "authorization-webhook-cache-authorized-ttl", 10*time.Second,
-		"how long to cache authorized responses from the cluster in --authorization-kubeconfig")
+		"how long to cache 'authorized' responses from the cluster in --authorization-kubeconfig")
 	flags.DurationVar(&c.DeniedTTL, "authorization-webhook-cache-unauthorized-ttl", 10*time.Second,
-		"how long to cache unauthorized responses from the cluster in --authorization-kubeconfig")
+		"how long to cache 'unauthorized' responses from the cluster in --authorization-kubeconfig")
 }
 
 func (c *AuthorizationConfig) validate(errs *faults) {

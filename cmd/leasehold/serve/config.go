@@ -191,14 +191,14 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.AuthenticationConfig, "authentication-config", "",
 		"file with a Kubernetes AuthenticationConfiguration that lists the trusted JWT (OIDC) issuers")
 	setting.Pairs(flags, &c.JWKSFiles, "jwks-file",
-		"read the keys of issuers in --authentication-config from JSON Web Key Set files instead of fetching them, as ISSUER_URL=FILE,...")
+		"read the keys of issuers in --authentication-config from JSON Web Key Set files instead of fetching them; the format is ISSUER_URL=FILE,...")
 	flags.StringVar(&c.RBACPath, "rbac-path", "",
 		"file or directory with RBAC manifests: Roles, ClusterRoles, RoleBindings and ClusterRoleBindings")
 	flags.BoolVar(&c.AnonymousAuth, "anonymous-auth", false,
 		"treat requests without credentials as the user system:anonymous instead of responding with 401")
 	flags.StringVar(&c.PeerListen, "peer-listen", "127.0.0.1:7543", "host:port to listen on for traffic from the other nodes")
 	flags.StringVar(&c.PeerAdvertise, "peer-advertise", "",
-		`host:port at which the other nodes reach this one, or "none" if that address differs from peer to peer `+
+		`host:port at which the other nodes reach this one, or "none" if they each reach it at a different address `+
 			"(default this node's address in --initial-cluster, otherwise --peer-listen)")
 	setting.Pairs(flags, &c.InitialCluster, "initial-cluster",
 		"members of a new cluster and their peer addresses, as ID=HOST:PORT,...; must be the same on all nodes "+
@@ -207,11 +207,11 @@ func (c *Config) register(flags *pflag.FlagSet) {
 		"peer addresses (host:port) of existing members, through which a node with an empty data directory joins the cluster")
 	flags.BoolVar(&c.JoinAsNonvoter, "join-as-nonvoter", false, `with --join, remain a non-voter until "leasehold cluster promote" is run`)
 	flags.IntVar(&c.PromoteAt, "promote-at", 0,
-		"promote all non-voters to voters once this many members are reachable; for example, 3 with --join-as-nonvoter grows a cluster from one voter to three without ever having two (default never)")
+		"promote all non-voters to voters once this many members are reachable; for example, set it to 3 and use --join-as-nonvoter to grow a cluster from one voter to three without staying at two voters (default never)")
 	flags.StringVar(&c.BootstrapMarker, "bootstrap-marker-file", "",
 		"file outside the data volume that marks the cluster as created; a node without data uses --join if the file exists, and otherwise creates the cluster from --initial-cluster")
 	flags.StringVar(&c.podUID, "pod-uid", "",
-		"UID of this node's Pod in a StatefulSet; lets the node rejoin the cluster automatically after its volume is lost or the cluster is recovered from a lost quorum")
+		"UID of this node's Pod in a StatefulSet; lets the node rejoin the cluster automatically after losing its volume, or after a recovery from quorum loss")
 	flags.StringVar(&c.podKubeconfig, "pod-kubeconfig", "", "with --pod-uid, an administrator's kubeconfig that has a context for each Pod")
 	flags.BoolVar(&c.SharedCA, "shared-ca", false,
 		"use the same CA for --peer-ca-file and --client-ca-file, as with kubeadm's etcd CA; "+
@@ -220,7 +220,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.PeerKeyFile, "peer-key-file", "", "PEM file with the private key for --peer-cert-file (required)")
 	flags.StringVar(&c.PeerCAFile, "peer-ca-file", "", "PEM file with the CAs that sign peer certificates (required)")
 	flags.Int64Var(&c.QuotaBytes, "quota-bytes", 0,
-		"total size of stored objects above which creates, and updates that enlarge an object, are rejected "+
+		"limit on the total size of stored objects; above it, requests that create or enlarge an object are rejected "+
 			"(default 2 GiB, less if memory is under 8.25 GiB or the data volume under 10 GiB)")
 	flags.DurationVar(&c.HistoryAge, "history-age", 5*time.Minute, "how long to keep past changes for watches")
 	flags.Int64Var(&c.HistoryBytes, "history-bytes", 32<<20, "maximum memory for past changes, in bytes")
@@ -242,7 +242,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.BoolVar(&c.LenientMicroTime, "lenient-microtime", false,
 		"accept timestamps with 0 to 9 fractional digits, as JavaScript, Rust and Python write them, instead of exactly 6")
 	setting.Pairs(flags, &c.CollectExpired, "collect-expired",
-		"delete Leases that expired more than AGE ago, as NAMESPACE=AGE,... (default none)")
+		"list of NAMESPACE=AGE pairs; in each namespace, delete the Leases that expired more than AGE ago (default none)")
 	flags.BoolVar(&c.CollectExpiredDryRun, "collect-expired-dry-run", false, "only log the Leases that --collect-expired would delete")
 	flags.BoolVar(&c.CoordinatedLeaderElection, "coordinated-leader-election", true,
 		"elect Lease holders from LeaseCandidates, like kube-apiserver's CoordinatedLeaderElection feature gate; "+

@@ -113,7 +113,7 @@ func TestValidateAcceptsAWholeNodeAndDerivesTheRest(t *testing.T) {
 func TestANodeWithoutAnAddressThatHoldsForAllCannotJoin(t *testing.T) {
 	config, err := parse(t, []string{"--id", "n4", "--peer-advertise", "none", "--join", "127.0.0.1:5"}, nil, "")
 	require.NoError(t, err)
-	assert.ErrorContains(t, config.Validate(), "--peer-advertise: must be host:port, not")
+	assert.ErrorContains(t, config.Validate(), "--peer-advertise: must be host:port with --join, not none")
 
 	config, err = parse(t, []string{"--id", "n1", "--peer-advertise", "none", "--initial-cluster", "n1=127.0.0.1:5"}, nil, "")
 	require.NoError(t, err)

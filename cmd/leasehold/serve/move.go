@@ -39,7 +39,7 @@ type MoveConfig struct {
 
 func (c *MoveConfig) register(flags *pflag.FlagSet) {
 	setting.List(flags, &c.Endpoints, "move-etcd-endpoints",
-		`client URLs of the etcd that kube-apiserver uses (the main etcd), from which "leasehold move" migrates the Leases`)
+		`client URLs of the etcd that kube-apiserver uses (the main etcd); "leasehold move" migrates the Leases from it`)
 	flags.StringVar(&c.CACert, "move-etcd-cacert", "",
 		"PEM file with the CAs that sign the certificates of --move-etcd-endpoints (default the system's CAs)")
 	flags.StringVar(&c.Cert, "move-etcd-cert", "", "PEM file with the client certificate for --move-etcd-endpoints")

@@ -23,7 +23,7 @@ func (c *Config) validatePod(found *faults) {
 		found.add("pod-uid", "must be set together with --pod-kubeconfig")
 	}
 	if c.podUID != "" && (len(c.InitialCluster) < 2 || c.BootstrapMarker != "") {
-		found.add("pod-uid", "requires an --initial-cluster with several members, and no --bootstrap-marker-file")
+		found.add("pod-uid", "requires an --initial-cluster with several members, and cannot be used with --bootstrap-marker-file")
 	}
 }
 

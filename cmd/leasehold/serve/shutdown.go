@@ -88,7 +88,7 @@ type drainableStore struct {
 	mu           sync.Mutex                 // guards the fields below
 	isDraining   bool                       // whether the channel draining has been closed
 	storeServing <-chan struct{}            // the channel that the wrapped Store.Serving last returned
-	groupServing [watchGroups]chan struct{} // the channels that Serving returns; element i is closed when storeServing or closeGroup[i] is
+	groupServing [watchGroups]chan struct{} // the channels that Serving returns; closing storeServing or closeGroup[i] closes element i
 	goroutines   sync.WaitGroup             // the goroutines started by Serving and drainWatches
 }
 
@@ -104,7 +104,7 @@ func newDrainableStore(store httpapi.Store) *drainableStore {
 // reconnect at once. If waitUntilNoPeerServes returns, the remaining watches are closed immediately. That function must return when its
 // context is canceled. A second call of drainWatches does nothing.
 func (s *drainableStore) drainWatches(period time.Duration, waitUntilNoPeerServes func(context.Context)) {
-	s.mu.Lock() // goroutines.Wait must not run while Serving starts a goroutine
+	s.mu.Lock() // set isDraining under mu, so that Serving starts no goroutine once goroutines.Wait may be running
 	if s.isDraining {
 		s.mu.Unlock()
 		return

@@ -77,7 +77,7 @@ var (
 	daysLeft = prometheus.NewDesc("leasehold_certificate_days_left",
 		"Days until the earliest expiry among the certificates loaded from a file; negative once a certificate has expired.", []string{"certificate"}, nil)
 	warningDays = prometheus.NewDesc("leasehold_certificate_warning_days",
-		"Threshold of leasehold_certificate_days_left below which the node logs expiry warnings: 30, or a quarter of the certificate's lifetime if that is less.", []string{"certificate"}, nil)
+		"The node logs expiry warnings when leasehold_certificate_days_left is below this value: 30 days, or a quarter of the certificate's lifetime if that is less.", []string{"certificate"}, nil)
 	reloadFailures = prometheus.NewDesc("leasehold_certificate_reload_failures_total",
 		"Failed reloads of changed certificate files.", []string{"certificate"}, nil)
 	stale = prometheus.NewDesc("leasehold_certificate_stale",

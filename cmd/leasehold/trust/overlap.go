@@ -48,7 +48,7 @@ func (k *Keeper) compareRoles() {
 	}
 	for _, o := range before {
 		if !slices.ContainsFunc(next, func(other Overlap) bool { return other.Flags == o.Flags }) {
-			k.config.Logger.Info("the CA files no longer trust the same certificates", "flags", o.Flags)
+			k.config.Logger.Info("resolved: the CA files no longer trust the same certificates", "flags", o.Flags)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func (k *Keeper) findOverlaps(now inUse) []Overlap {
 		{proxies, peers, "a front proxy can authenticate as a node, or a node as a front proxy", ofNodes, false},
 		{etcd, peers, "an etcd client can authenticate as a node, or a node as an etcd client", ofNodes, false},
 		// --etcd-client-names guards the etcd port alone: at the API, every certificate counts with its groups.
-		{users, etcd, "an etcd client can authenticate as a user, or a user named in --etcd-client-names as an etcd client", "give the etcd clients their own root CA", false},
+		{users, etcd, "an etcd client can authenticate as a user, and a user listed in --etcd-client-names can authenticate as an etcd client", "give the etcd clients their own root CA", false},
 		{users, proxies, "users and front proxies cannot be distinguished", ofProxies, k.config.FrontProxyNamed},
 		{etcd, proxies, "etcd clients and front proxies cannot be distinguished", ofProxies, k.config.FrontProxyNamed},
 	} {

@@ -66,7 +66,7 @@ func (k *Keeper) checkAPIIssuer(chain []*x509.Certificate) (reason string, likel
 	default:
 		return "", false
 	}
-	return fmt.Sprintf("is signed by a CA in %s, not by a CA in %s, so it may be meant for another port. If API clients do not trust its issuer, replace the file with the API port's certificate",
+	return fmt.Sprintf("is signed by a CA in %s, not by a CA in %s, so it may be meant for another port. If API clients do not trust its issuer, replace this certificate with one issued for the API port",
 		other, k.config.ClientCA), false
 }
 
@@ -88,7 +88,7 @@ func (k *Keeper) checkEtcdIssuer(chain []*x509.Certificate) (reason string, like
 	case k.signedBy(chain, k.peer.value().authorities):
 		reason += ", and looks like a certificate of the peer port"
 	}
-	return fmt.Sprintf("%s. kube-apiserver accepts this certificate only if its --etcd-cafile contains the issuer %q. Otherwise, replace the file with a certificate from etcd's CA",
+	return fmt.Sprintf("%s. kube-apiserver accepts this certificate only if its --etcd-cafile contains the issuer %q. If it does not, replace this certificate with one from etcd's CA",
 		reason, chain[0].Issuer), false
 }
 

@@ -16,7 +16,7 @@ const (
 	recheckWaiters = 500 // watches that wait for them
 )
 
-var errTooManyRechecks = errors.New("too many pending SubjectAccessReviews to reauthorize open watches")
+var errTooManyRechecks = errors.New("cannot reauthorize open watches: too many pending SubjectAccessReviews")
 
 // rechecks keeps the reviews for open watches apart from those for requests, with which they share only the cache.
 type rechecks struct {

@@ -432,7 +432,7 @@ func TestConfigurationsThatCannotBeAreRefused(t *testing.T) {
 		"no audience":        {strings.Replace(good, "[leasehold]", "[]", 1), nil, "jwt[0].issuer.audiences"},
 		"no such expression": {strings.Replace(good, "claims.hd", "claims.", 1), nil, "jwt[0].claimMappings.extra[0].valueExpression"},
 		"keys of nobody":     {good, map[string][]byte{"https://else.example": h.jwks(t)}, "https://else.example: this URL does not match any jwt[].issuer.url"},
-		"keys that are none": {good, map[string][]byte{far: []byte("{}")}, "keys of https://far.example: not a JSON Web Key Set with keys"},
+		"keys that are none": {good, map[string][]byte{far: []byte("{}")}, "keys of https://far.example: not a JSON Web Key Set, or an empty one"},
 		"keys and a discovery": {strings.Replace(good, "    audiences", "    discoveryURL: https://b.example/x\n    audiences", 1), map[string][]byte{far: h.jwks(t)},
 			"jwt[0].issuer.discoveryURL: Forbidden"},
 	} {

@@ -114,7 +114,7 @@ func (m *Manifests) addObject(source string, text []byte, usual metav1.TypeMeta)
 	case kind.APIVersion == "" && kind.Kind == "":
 		return fmt.Errorf("%s: not a Kubernetes object: apiVersion and kind are missing", source)
 	case kind.APIVersion != rbacv1.SchemeGroupVersion.String():
-		return fmt.Errorf("%s: apiVersion %q, kind %q: expected %s, and a Role, ClusterRole, RoleBinding or ClusterRoleBinding",
+		return fmt.Errorf("%s: apiVersion %q, kind %q: expected %s with kind Role, ClusterRole, RoleBinding or ClusterRoleBinding",
 			source, kind.APIVersion, kind.Kind, rbacv1.SchemeGroupVersion)
 	case isList:
 		return m.addList(source, text, metav1.TypeMeta{APIVersion: kind.APIVersion, Kind: list})

@@ -108,7 +108,7 @@ func (c *Controller) sync(x *index) uint64 {
 	x.sync(state, time.Now(), wallclock.Now())
 	if x.ignored {
 		c.logger.Warn("too many candidates for coordinated leader election: some are ignored until others are removed",
-			"most", maxContenders, "most of one lease", maxOfOne)
+			"limit", maxContenders, "limit_per_lease", maxOfOne)
 	}
 	return state.Revision()
 }

@@ -92,7 +92,7 @@ func (c *Controller) tell(e *election, d *decision, now time.Time) {
 	switch d.trouble {
 	case disagree:
 		c.metrics.elections.WithLabelValues("trouble", "strategies_disagree").Inc()
-		c.limitedLogger().Warn("cannot elect a leader for a Lease until its LeaseCandidates with the newest version request the same strategy", "lease", lease)
+		c.limitedLogger().Warn("cannot elect a leader for a Lease: the LeaseCandidates with the newest binaryVersion request different strategies", "lease", lease)
 	case noAnswer:
 		c.metrics.elections.WithLabelValues("trouble", "no_answer").Inc()
 		c.limitedLogger().Warn("cannot elect a leader for a Lease: no candidate is responding", "lease", lease, "candidates", len(e.contenders))

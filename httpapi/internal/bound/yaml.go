@@ -40,7 +40,7 @@ func YAML(body []byte) error {
 	case comments > MaxComments:
 		return exceeded("more than %d comments in YAML", MaxComments)
 	case count > MaxIndicators:
-		return exceeded("more than %d of the characters , : ? - [ { # in YAML; JSON has no such limit", MaxIndicators)
+		return exceeded("more than %d of the characters ',:?-[{#' in YAML; JSON has no such limit", MaxIndicators)
 	case count <= MaxDepth && IsSmall(text) && !bytes.Contains(text, []byte("*")):
 		return nil
 	}

@@ -42,7 +42,7 @@ func admitEvent(state *fsm.State, next object.Object) error {
 		}}
 	}
 	if state.Count(event.Resource, "", "") >= event.MaxCount {
-		return apierrors.NewTooManyRequests(fmt.Sprintf("the limit of %d Events is reached, please try again when the oldest are removed", event.MaxCount), 1)
+		return apierrors.NewTooManyRequests(fmt.Sprintf("the limit of %d Events is reached, please try again after the server has removed the oldest ones", event.MaxCount), 1)
 	}
 	return nil
 }

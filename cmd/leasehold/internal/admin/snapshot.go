@@ -46,7 +46,7 @@ func StreamSnapshot(node httpapi.Store, id string, ancestry func() string) func(
 func enter(under *atomic.Int32) error {
 	if under.Add(1) > streamsAtOnce {
 		under.Add(-1)
-		return apierrors.NewTooManyRequests("too many backups are being read from this node; try again later, or use another node", 10)
+		return apierrors.NewTooManyRequests("too many backups are being downloaded from this node; try again later, or use another node", 10)
 	}
 	return nil
 }

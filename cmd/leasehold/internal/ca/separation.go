@@ -75,7 +75,7 @@ func (r Role) Tell(out io.Writer, path string) {
 		fmt.Fprintf(out, "%s omits the parent CA %q, so that nodes do not trust the parent's other intermediate CAs. To trust such an intermediate CA, add its certificate to %s\n", path, c.Subject, r.By.Files.Cert)
 	}
 	if r.former != nil {
-		fmt.Fprintf(out, "%s keeps the previous CA %q until the next renewal. Copy this file to all nodes before you install the new certificates\n", path, r.former.Subject)
+		fmt.Fprintf(out, "%s keeps the previous CA %q until the next renewal. Copy this CA file to all nodes before you install the new certificates\n", path, r.former.Subject)
 	}
 }
 

@@ -96,9 +96,9 @@ requested restore. If the change is safe and deletes Pods, remove those Pods' me
 	flags.VisitAll(func(flag *pflag.Flag) { _ = command.MarkFlagRequired(flag.Name) }) // fails only for an unknown flag
 	flags.DurationVar(&c.wait, "wait", 15*time.Second, "how long to wait for the Helm change to become safe before failing")
 	flags.StringArrayVar(&revoked, "revoke", nil, "line that the Helm upgrade adds to the certificate revocation list")
-	flags.StringVar(&inUseDir, "in-use-dir", "/etc/leasehold-in-use", "directory with the certificates that the nodes use and that must not be revoked, one file SECRET.pem per Secret")
+	flags.StringVar(&inUseDir, "in-use-dir", "/etc/leasehold-in-use", "directory with the nodes' current certificates, one SECRET.pem file per Secret; the check fails if --revoke lists one of them")
 	flags.StringVar(&config, "node-config", "", "configuration file that a node will use after the Helm upgrade or rollback")
-	flags.StringArrayVar(&mounts, "mount", nil, "path that is mounted in the nodes' Pods but not in this Job's Pod; --node-config may refer to files below it")
+	flags.StringArrayVar(&mounts, "mount", nil, "path that is mounted in the nodes' Pods but not in this Job's Pod; files below this path that --node-config refers to are assumed to exist")
 	flags.StringArrayVar(&writable, "writable-mount", nil, "like --mount, for a directory in which the nodes can write")
 	flags.StringVar(&c.runningDir, "running-dir", "", "directory where the nodes' current ConfigMap (before the change) is mounted")
 	flags.StringVar(&c.ownPod, "pod", "", "name of the Pod that runs this command, used to find the image that the nodes will run after the change")
@@ -148,7 +148,7 @@ func (c *check) prepareMembers(ctx context.Context, out io.Writer, limit time.Ti
 		if err == nil && len(remove) == 0 {
 			// Helm 4 prints the log as one quoted line. Selecting by revision makes the command safe to repeat.
 			if stuck := c.stuck(now); len(stuck) > 0 {
-				fmt.Fprintf(out, "warning: the cluster has no quorum, so Kubernetes may replace only %s. If the other Pods are still not ready after this change, "+
+				fmt.Fprintf(out, "warning: the cluster has no quorum, so Kubernetes might stop the rollout after replacing %s. If the other Pods are still not ready after this change, "+
 					"run `kubectl -n %s delete pod -l 'controller-revision-hash in (%s)'` to replace them\n", c.pod(c.replicas-1), c.namespace, strings.Join(stuck, ","))
 			}
 			return nil

@@ -48,7 +48,7 @@ func backupCommand() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if config.Dir == "" || config.Node == "" || config.Retain < 1 {
-				return errors.New("--dir, --name and a --retain of at least 1 are required")
+				return errors.New("--dir and --name are required, and --retain must be at least 1")
 			}
 			failed := saveBackup(cmd.Context(), config, cmd.ErrOrStderr())
 			files, err := os.ReadDir(config.Dir) // also without a cluster: a restore needs a file's name
@@ -89,7 +89,7 @@ func restoreCommand(snapshot *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use:   "restore FILE DATA-DIR ID INITIAL-CLUSTER",
 		Short: "Restore a backup into the first Pod's volume",
-		Long:  `Restore a backup, as "leasehold snapshot restore" does. An earlier restore is overwritten unless a node has started from it.
+		Long: `Restore a backup, as "leasehold snapshot restore" does. An earlier restore is overwritten unless a node has started from it.
 If FILE does not exist, the error lists the files in its directory.`,
 		Example: `  # Prepare the volume of a single node
   leasehold chart restore /backup/leases.backup /var/lib/leasehold n0 n0=n0:7543`,

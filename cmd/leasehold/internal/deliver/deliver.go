@@ -159,7 +159,7 @@ func (d *Delivery) install(ctx context.Context, h *Host) {
 	case h.New && (h.unchecked() || !h.report.Revokes):
 	case h.unchecked():
 		if d.removed || slices.ContainsFunc(reports, func(r *preview.Report) bool { return r.Revokes }) {
-			fmt.Fprintf(d.Out, "%s: warning: this node may still accept the revoked certificates, because its version of leasehold cannot install revocations separately\n", h.ID)
+			fmt.Fprintf(d.Out, "%s: warning: this node may still accept the revoked certificates, because its version of leasehold cannot install revocations without the rest of the change\n", h.ID)
 		}
 	case d.removed:
 		h.answer(ctx, d, answerRevokeRemoved)
@@ -262,7 +262,7 @@ func (d *Delivery) findings(h *Host) []string {
 	}
 	for _, subject := range r.NewSubjects {
 		if !d.Cluster.Issued(subject) {
-			lines = append(lines, fmt.Sprintf("warning: no issued certificate or static token has the %s %q that an RBAC binding names; check the spelling", strings.ToLower(subject.Kind), subject.Name))
+			lines = append(lines, fmt.Sprintf("warning: no issued certificate or static token has the %s %q; check its spelling in the RBAC bindings", strings.ToLower(subject.Kind), subject.Name))
 		}
 	}
 	for _, problem := range r.Problems {

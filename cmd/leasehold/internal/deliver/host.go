@@ -155,7 +155,7 @@ func (h *Host) check(ctx context.Context, d *Delivery) {
 	}
 	switch h.report = parseReport(text); {
 	case h.report == nil && strings.Contains(text, unknownFlag):
-		h.err = errors.New("the host's version of leasehold does not support --only; upgrade it")
+		h.err = errors.New("the host's version of leasehold does not support --only; upgrade leasehold there")
 	case h.report == nil:
 		h.err = errors.New(cmp.Or(strings.TrimSpace(text), "`leasehold config install --dry-run` printed nothing on the host"))
 	case !h.report.Created.IsZero() && !h.report.Created.Equal(h.Created):

@@ -38,7 +38,7 @@ Without --force, the command changes nothing if:
   - the bundle revokes the certificates of a node that is still a member.
 
 Revoked certificates stay revoked even with --force, except those that --unrevoke names.`,
-		Example: `  # Show what the bundle of this host would change
+		Example: `  # Show what this host's bundle would change
   sudo leasehold config install --dry-run host1.bundle
 
   # Install it
@@ -60,7 +60,7 @@ Revoked certificates stay revoked even with --force, except those that --unrevok
 	flags.BoolVar(&dryRun, "dry-run", false, "only check the bundle and print the changes; exit with 0 if nothing would change, 3 if something would, and 4 if a user would lose a permission")
 	flags.StringVarP(&format, "output", "o", "", "with --dry-run, set to \"json\" to print the result as one line of JSON")
 	flags.BoolVar(&i.force, "force", false, "install the bundle even if the safety checks fail; locally edited files are backed up")
-	flags.StringVar(&i.only, "only", "", `part of the bundle to install, even if the host has local edits: "revocations" (newly revoked certificates) or "certificates" (the node's renewed certificates)`)
+	flags.StringVar(&i.only, "only", "", `install only one part of the bundle, even if the host has local edits: "revocations" (newly revoked certificates) or "certificates" (the node's renewed certificates)`)
 	flags.StringArrayVar(&i.unrevoke, "unrevoke", nil, "allow undoing the revocation of this user, node ID or certificate fingerprint")
 	flags.StringVar(&i.removed, "removed", "", "with --dry-run or --only, ID of a node to treat as already removed from the cluster")
 	flags.StringVar(&i.root, "root", "", rootUsage)

@@ -78,7 +78,7 @@ func (i *installer) guardAge() error {
 	case installed == nil:
 	case i.next.Created.Before(installed.Created):
 		return fmt.Errorf("the bundle is older than the installed one, which was created at %s\n"+
-			"run `leasehold config deliver` to install a new bundle. If that timestamp is wrong, add --force", installed.Created.Format(time.RFC3339))
+			"run `leasehold config deliver` to install a new bundle. If the installed bundle's timestamp is wrong, add --force", installed.Created.Format(time.RFC3339))
 	case i.next.Follows(installed), i.next.Adopted == i.host.State():
 	case i.next.Git == nil:
 		return errors.New("the installed bundle is from another copy of the pki directory, so your copy may be outdated. Do one of the following:\n" +

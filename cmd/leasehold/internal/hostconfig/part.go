@@ -25,7 +25,7 @@ func (i *installer) installPart(ctx context.Context) error {
 	case err != nil:
 		return err
 	case i.only == bundle.OnlyRevocations && status != nil && (status.Reloaded.IsZero() || slices.Contains(status.PendingKeys, "revocation-file")):
-		return fmt.Errorf("%s accepts the revoked certificates until it restarts", i.next.Node)
+		return fmt.Errorf("%s still accepts the revoked certificates until it restarts", i.next.Node)
 	case len(names) == 0:
 		i.say("no new %s", i.only)
 	default:
@@ -63,7 +63,7 @@ func (i *installer) part(ctx context.Context) (bundle.Files, error) {
 		}
 		if !bundle.Renews(i.next.Content[pair], i.current[pair]) {
 			return nil, fmt.Errorf("%s is not a renewal of the installed certificate: it is older, has a different CA, "+
-				"or lacks a DNS name or IP address\nto install it anyway, run `leasehold config deliver` without --only", pair)
+				"or lacks one of the installed certificate's DNS names or IP addresses\nto install it anyway, run `leasehold config deliver` without --only", pair)
 		}
 		content[name] = i.next.Content[name]
 	}

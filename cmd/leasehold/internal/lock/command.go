@@ -117,11 +117,11 @@ func Command() *cobra.Command {
 	flags := command.Flags()
 	flags.DurationVar(&o.duration, "duration", shortestDuration,
 		"Lease duration: how long others wait after the holder stops renewing, in whole seconds from 15s to 24h")
-	flags.DurationVar(&o.wait, "wait", 0, "how long to wait while another client keeps renewing the Lease, such as 0 or 5m; then exit with status 75 (default no limit)")
+	flags.DurationVar(&o.wait, "wait", 0, "exit with status 75 if another client is still renewing the Lease after this long, such as 0 or 5m (default no limit)")
 	flags.DurationVar(&o.gracePeriod, "grace-period", defaultGracePeriod,
-		"how long to wait for child processes after the command exits, before they are terminated. The Lease stays held meanwhile. This also applies after a stop signal")
+		"how long child processes may keep running after the command exits; the Lease stays held meanwhile. If lock is stopped by a signal such as SIGTERM, they have the same time to exit before they are killed")
 	flags.BoolVar(&o.keepDetached, "keep-detached", false,
-		"if the command exits on its own, leave its detached (setsid) processes running without the Lease, such as gpg-agent or a shared ssh connection")
+		"if the command exits on its own, let its detached (setsid) processes, such as gpg-agent or a shared ssh connection, keep running without the Lease")
 	flags.StringVar(&o.signalMode, "signal-mode", signalGroup,
 		`where to forward signals: "group" (the command's process group) or "command" (only the command's own process). With "command", HUP, USR1 and USR2 are ignored while waiting for the Lease`)
 	flags.StringVar(&o.once, "once", "",

@@ -27,7 +27,7 @@ func NewMeters() *Meters {
 		}),
 		batch:   prometheus.NewHistogram(prometheus.HistogramOpts{Name: "leasehold_log_store_entries", Help: "Entries written to the log with one sync.", Buckets: powers}),
 		entries: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "leasehold_entry_commands", Help: "Commands that the leader batched into one log entry.", Buckets: powers}),
-		again:   prometheus.NewCounter(prometheus.CounterOpts{Name: "leasehold_session_retries_total", Help: "Write commands that this node sent to the leader again because no response arrived."}),
+		again:   prometheus.NewCounter(prometheus.CounterOpts{Name: "leasehold_session_retries_total", Help: "Writes that this node resent to the leader because no response arrived."}),
 		failed:  prometheus.NewCounter(prometheus.CounterOpts{Name: "leasehold_snapshot_failures_total", Help: "Snapshots, local or received from the leader, that could not be written to disk."}),
 	}
 }

@@ -35,7 +35,7 @@ func (p *Pod) reviewSettling(ctx context.Context) {
 		return
 	}
 	if others := p.countOthers(ctx); others.endpoints == 0 && 2*others.settling >= others.all {
-		p.Logger.Info("no longer waiting for DNS caches to expire before reporting ready, because no other Pod is ready")
+		p.Logger.Info("no longer waiting for DNS caches to expire: no other Pod is ready, so this Pod may report ready now")
 		p.settledAt.Store(nil)
 	}
 }

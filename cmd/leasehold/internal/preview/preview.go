@@ -47,7 +47,7 @@ const (
 func Verdict(reports ...*Report) error {
 	switch {
 	case slices.ContainsFunc(reports, func(r *Report) bool { return len(r.Losses) > 0 }):
-		return &process.ExitError{Code: exitLosses, Message: "dry run: the changes are valid, but remove permissions"}
+		return &process.ExitError{Code: exitLosses, Message: "dry run: the changes are valid, but would remove permissions"}
 	case slices.ContainsFunc(reports, func(r *Report) bool { return len(r.Changes) > 0 }):
 		return &process.ExitError{Code: exitChanges, Message: "dry run: the changes are valid"}
 	}
@@ -102,16 +102,16 @@ func (r *Report) compareFiles(key string, current, next Config) {
 	case strings.HasSuffix(key, "-cert-file") && len(certificates) > 0:
 		r.add(false, "%s: new certificate from %q, valid until %s", key, certificates[0].Issuer, certificates[0].NotAfter.Format(time.DateOnly))
 	case settings.Of(key).Access() && before != nil:
-		r.add(true, "%s: the contents of the file change, so some users may lose access", key)
+		r.add(true, "%s: the file's contents would change, so some users may lose access", key)
 	default:
-		r.add(false, "%s: the contents of the file change", key)
+		r.add(false, "%s: the file's contents would change", key)
 	}
 }
 
 func (r *Report) compareCAs(key string, current, next []*x509.Certificate) {
 	for _, ca := range next {
 		if !slices.ContainsFunc(current, ca.Equal) {
-			r.add(false, "%s: trusts the CA %q", key, ca.Subject)
+			r.add(false, "%s: adds the trusted CA %q", key, ca.Subject)
 		}
 	}
 	for _, ca := range current {

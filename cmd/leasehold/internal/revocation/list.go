@@ -75,7 +75,7 @@ func Parse(data []byte) (*List, error) {
 		return nil, err
 	}
 	if strings.TrimSpace(string(text)) == "" {
-		return nil, errors.New("the file is empty: to revoke nothing, leave a line that starts with #")
+		return nil, errors.New("the file is empty: to revoke nothing, add a comment line that starts with #")
 	}
 	l := &List{entries: map[subject]Entry{}}
 	for i, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n") {

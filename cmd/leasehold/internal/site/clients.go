@@ -248,7 +248,7 @@ func (c *clientUpdate) recreate(record ca.Record) error {
 	if !filepath.IsLocal(path) || c.Out.Has(path) {
 		path = substitute(record)
 	}
-	c.note("re-created the missing %s of user %q as %s; if that user no longer needs access, revoke the user with `leasehold pki revoke --user NAME`", record.File, record.Name(), path)
+	c.note("the file %s of user %q was missing, so it was re-created as %s; if that user no longer needs access, revoke the user with `leasehold pki revoke --user NAME`", record.File, record.Name(), path)
 	if record.Server == "" {
 		c.putPair(path, cert, key)
 		return nil

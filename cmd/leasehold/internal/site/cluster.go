@@ -164,7 +164,7 @@ func (s *Cluster) split(id, dir string) (node Node, others []Node, err error) {
 	}
 	if i < 0 && s.knows(id) {
 		return node, nil, fmt.Errorf("node %q is already marked as retired in %s. Do one of the following, and then run `leasehold config deliver`:\n"+
-			"  - to remove the node, run `leasehold cluster remove %[1]s --ignore-not-found`\n  - to keep the node, delete its line \"retired: true\" and the entry of any replacement node from that file", id, filepath.Join(dir, siteFile))
+			"  - to remove the node, run `leasehold cluster remove %[1]s --ignore-not-found`\n  - to keep the node, edit that file: delete the node's \"retired: true\" line, and the entry of any replacement node", id, filepath.Join(dir, siteFile))
 	}
 	if i < 0 {
 		all := s.list(func(n Node) string { return fmt.Sprintf(" %s (%s)", n.ID, n.API) })

@@ -88,7 +88,7 @@ func FormerClient(ctx context.Context, place ca.Place, path string, who ca.Perso
 				former.Servers = d.cluster.recordedServers(*record)
 			}
 		case namespace != "default" && !place.Given("namespace"):
-			d.note("warning: this user's other kubeconfig, %s, has the namespace %q; for both files to use the same Leases, rerun with -n set to that namespace, and --force", record.File, namespace)
+			d.note("warning: this user's other kubeconfig, %s, has the namespace %q; for both files to use the same Leases, rerun with --force and with -n set to that namespace", record.File, namespace)
 		}
 	}
 	by, _ := place.Clients() // issuing reports an error
@@ -96,7 +96,7 @@ func FormerClient(ctx context.Context, place ca.Place, path string, who ca.Perso
 	if chain := []*x509.Certificate{former.Cert}; revoked.CheckClient(chain) != nil || d.revokedOnNodes(ctx, by).CheckClient(chain) != nil {
 		if place.Force && len(who.Groups)+len(who.Locks) == 0 {
 			return former, fmt.Errorf("the certificate of user %q is revoked, so nothing was changed\n"+
-				"to give that user access again, specify --group or --lock\nif the user needs neither flag, delete %s and rerun without --force", who.User, path)
+				"to give that user access again, specify --group or --lock\nif the user needs no group or lock, delete %s and rerun without --force", who.User, path)
 		}
 		d.note("warning: the previous certificate of user %q is revoked; the new one gives that user access again", who.User)
 		keeps = false

@@ -64,7 +64,7 @@ func (p LocalProxy) Tell(out io.Writer) {
 			p.Cluster.LoopbackProxy(), name(p.Kubeconfig))
 		return
 	}
-	fmt.Fprintf(out, "if the client runs on a node's host, copy only the kubeconfig: the .tar file would overwrite that host's proxy settings\n"+
+	fmt.Fprintf(out, "if the client runs on a node's host, copy only the kubeconfig, because the .tar file would overwrite that host's proxy settings\n"+
 		"on any other machine, copy both files, install the leasehold package, and run:\n"+
 		"  sudo tar -C /etc -xf %s && sudo systemctl enable --now leasehold-proxy\n", name(p.bundlePath()))
 }

@@ -169,7 +169,7 @@ func (m *Membership) updateClients(ctx context.Context) error {
 			}
 		}
 		if warned[record.File] = len(known) < 2 && len(unknown) > 0; warned[record.File] {
-			m.note("warning: copies of %s from before %s was added list only %d of the %d members. Clients with those copies cannot fail over, so give them the updated file",
+			m.note("warning: copies of %s that were made before node %s was added contain only %d of the %d members. Clients with those copies cannot fail over, so give them the updated file",
 				record.File, unknown[0], len(known), len(m.cluster.Nodes))
 		}
 	}

@@ -72,7 +72,7 @@ func (a *Adoption) adoptMembership(e *export) error {
 	}
 	if at, err := parseAddress(e.settings.PeerAddress(), 0); err == nil && at != e.node.peer() {
 		e.node.Peer = &at
-		a.note("adopted the peer address %s of %s", at, e.Node)
+		a.note("adopted the peer address %s of node %s", at, e.Node)
 	}
 	if founders := e.settings.Pairs("initial-cluster"); len(founders) > 0 {
 		for k := range a.cluster.Nodes {
@@ -109,7 +109,7 @@ func (a *Adoption) adoptOwn(e *export, item string) (done bool, err error) {
 	case exists && e.source[item] != "" && (item == "etcd/ca.crt" || item == "server-ca.crt" || item == "../"+bundle.ProxyCA):
 		name := strings.Replace(item, "../"+bundle.ProxyCA, "server-ca.crt", 1)
 		a.Out.Put(a.kept(*e.node, name), data, 0o644)
-		a.note("adopted %s of %s as %s", strings.TrimPrefix(item, "../"), e.Node, a.kept(*e.node, name))
+		a.note("adopted %s from node %s as %s", strings.TrimPrefix(item, "../"), e.Node, a.kept(*e.node, name))
 	case isKey && (key == "id" || key == "revocation-file"), item == bundle.RevokedFile, item == proxyKubeconfig, strings.HasPrefix(item, "../"):
 		a.note("warning: %s is generated, so `leasehold config deliver` will overwrite the edit on node %s", strings.TrimPrefix(item, "../"), e.Node)
 	default:
@@ -256,7 +256,7 @@ func (a *Adoption) store(id, item string, e *export) error {
 			return err
 		}
 		if ca.WithoutCAs(own, data) != nil {
-			return fmt.Errorf("node %s does not trust a CA that is in %s, the local copy of its CA file\nif you removed the CA from the host on purpose, also remove it from each node's CA file under %s", e.Node, a.kept(*e.node, item), a.Place.Dir)
+			return fmt.Errorf("node %s does not trust a CA that is in %s (the local copy of the node's CA file)\nif you removed the CA from the host on purpose, also remove it from each node's CA file under %s", e.Node, a.kept(*e.node, item), a.Place.Dir)
 		}
 		data = ca.WithoutCAs(ca.WithoutCAs(data, own), a.removedCAs())
 		exists = data != nil

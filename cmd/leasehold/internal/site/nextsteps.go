@@ -19,7 +19,7 @@ const (
 
 // addFirstSteps starts a new cluster.
 func (m *Membership) addFirstSteps() {
-	m.Out.Put(m.installScript(), []byte("# The cluster is not installed yet. While this file exists, the following command also starts the nodes:\n"+m.deliverCommand()+"\n"), 0o700)
+	m.Out.Put(m.installScript(), []byte("# The cluster is not installed yet. While this file exists, the following command both installs and starts the nodes:\n"+m.deliverCommand()+"\n"), 0o700)
 	if m.cluster.NoPackage { // the user needs the commands that start and stop a node
 		m.starter().addStartSteps(firstBundle, m.cluster.Nodes)
 		m.plan.comment("Delete your copies of the bundles afterwards. The other files contain keys too: keep them secret and out of git.")
@@ -31,17 +31,17 @@ func (m *Membership) addFirstSteps() {
 	}
 	dir := m.placeFlags()
 	if m.Kubeadm != "" {
-		m.plan.comment("Leasehold is not started yet. Continue with the section Prepare in docs/migrate/live-migration.md.")
+		m.plan.comment("Leasehold is not started yet. Continue with the section \"Prepare\" in docs/migrate/live-migration.md.")
 		return
 	}
 	m.plan.comment("Wait until the cluster is healthy:")
 	m.plan.run("leasehold status --kubeconfig %s --wait 1m", adminFile)
 	m.plan.comment("Create a kubeconfig for each job. --lock names the only Lease that the job may hold. Replace scheduler with the name of your job:")
 	m.plan.run("leasehold kubeconfig%s --user scheduler --lock scheduler", dir)
-	m.plan.comment("Run the job like this. If it runs on several hosts, create a user for each host, so that you can revoke each host's access separately.")
+	m.plan.comment("Run the job with the next command. If it runs on several hosts, create a user for each host, so that you can revoke each host's access separately.")
 	m.plan.comment("  leasehold lock scheduler --kubeconfig scheduler.kubeconfig -- COMMAND")
-	m.plan.comment("\"leasehold lock\" and leaselock.LoadConfig fail over by themselves. Any other client needs a proxy on its own machine.")
-	m.plan.comment("This creates the kubeconfig of such a client, and prints how to start its proxy:")
+	m.plan.comment("\"leasehold lock\" and leaselock.LoadConfig fail over by themselves. Any other client needs a local proxy to fail over.")
+	m.plan.comment("The next command creates a kubeconfig for such a client, and prints how to start its proxy:")
 	m.plan.comment("  leasehold kubeconfig%s --user app --lock app --local-proxy", dir)
 	m.plan.comment("To make leasehold and kubectl act as the administrator of this cluster in the current shell:")
 	m.plan.run(`export KUBECONFIG="$PWD/%s"`, adminFile)

@@ -95,7 +95,7 @@ func (r *Revocation) revokeUser(user string) error {
 			entries = append(entries, revocation.Entry{Name: c.Fingerprint()})
 		}
 	}
-	r.note("revoked the certificates of user %q: %d recorded in --dir, and any others issued earlier", user, len(own))
+	r.note("revoked the certificates of user %q: %d recorded in --dir, and any older ones that are not recorded", user, len(own))
 	return r.addRevocations(entries, fmt.Sprintf("%q", user))
 }
 

@@ -18,7 +18,7 @@ import (
 // configDir is the directory, in --dir, with the settings of all nodes. A subdirectory with the ID of a node overrides them for that node.
 const configDir = "config"
 
-const sharedHeader = `# Settings for all nodes; see leasehold-serve(1). Relative paths start in this directory.
+const sharedHeader = `# Settings for all nodes; see leasehold-serve(1). Paths are relative to this directory.
 # After a change, run: leasehold config deliver`
 
 // source returns the path of a file in configDir.

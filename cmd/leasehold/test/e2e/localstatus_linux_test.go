@@ -73,7 +73,7 @@ func TestANodesOwnMachineTellsTheStatusOfAll(t *testing.T) {
 	config := c.path("serve.yaml")
 	require.NoError(t, os.WriteFile(config, []byte("data-dir: "+data+"\n"), 0o600))
 	for _, way := range [][]string{{"--kubeconfig", c.path("kubeconfig")}, {"--config", config}} {
-		out := statusSays(t, []string{"SERVING: all 3 nodes are ready", "a restart of n2 would fail (--client-ca-file)", "n3 has different files for --token-auth-file than n1, n2"}, way...)
+		out := statusSays(t, []string{"SERVING: all 3 nodes are ready", "a restart of n2 would fail because a file in --client-ca-file is invalid", "n3 has different files for --token-auth-file than n1, n2"}, way...)
 		assert.NotContains(t, out, "another,")
 	}
 

@@ -37,7 +37,7 @@ func TestLeasesMoveOnlyFromTheShardThatHasThem(t *testing.T) {
 	create(t, leases, "job")
 	out, err := try(t, "leasehold", l.moveArgs("start")...)
 	require.Error(t, err)
-	assert.Contains(t, out, "a separate etcd for Leases")
+	assert.Contains(t, out, "names a separate etcd for Leases")
 
 	l.stop()
 	l.serveFlags = []string{"--move-etcd-endpoints", shard.url}

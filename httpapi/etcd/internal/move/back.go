@@ -138,7 +138,7 @@ func (r *round) mayFinish() error {
 		return r.awaitLeader("waiting for the leader to start watching the main etcd")
 	}
 	if r.leader.SinceRelayed < r.waited() {
-		return refuse("the kube-apiserver %s still writes through Leasehold: restart it without --etcd-servers-overrides for Leases", cmp.Or(named(r.servers(), relayed), "without an identity Lease"))
+		return refuse("the kube-apiserver %s still writes through Leasehold: restart it without --etcd-servers-overrides for Leases", cmp.Or(named(r.servers(), relayed), "(name unknown)"))
 	}
 	if quiet := min(r.leader.Watched, r.leader.SinceRelayed) - r.leader.Lag; quiet < r.Quiet {
 		return wait("checking that no kube-apiserver still writes through Leasehold (%d of %.0f s)", max(0, quiet)/time.Second, r.Quiet.Seconds())

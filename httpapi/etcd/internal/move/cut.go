@@ -71,8 +71,8 @@ func (r *round) mayCut() error {
 	seen, behind := r.leader, named(servers, direct, unseen)
 	switch quiet := min(seen.Watched, seen.SinceDirect); {
 	case seen.SinceDirect < r.waited():
-		return refuse("the kube-apiserver %s still writes to the main etcd directly, most recently the Lease %.300q: restart that kube-apiserver with --etcd-servers-overrides pointing to Leasehold",
-			cmp.Or(named(r.servers(), direct), "without an identity Lease"), seen.LastDirect)
+		return refuse("the kube-apiserver %s still writes to the main etcd directly (its last write was to the Lease %.300q): restart that kube-apiserver with --etcd-servers-overrides pointing to Leasehold",
+			cmp.Or(named(r.servers(), direct), "(name unknown)"), seen.LastDirect)
 	case quiet < r.Quiet:
 		return wait("checking that no kube-apiserver writes Leases directly to the main etcd (%d of %.0f s)", quiet/time.Second, r.Quiet.Seconds())
 	case behind != "":

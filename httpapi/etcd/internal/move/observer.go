@@ -304,9 +304,9 @@ func directText(seen *observations, cut bool) string {
 	case seen.Alarms[gateAlarm] != "":
 		return text // it may be the one that is right
 	case !cut:
-		return text + `. If Leasehold was restored, read "After a restore" in docs/reference/live-migration.md first. Otherwise stop that kube-apiserver and restore its --etcd-servers-overrides`
+		return text + `. If Leasehold was restored, read "After a restore" in docs/reference/live-migration.md first. Otherwise stop that kube-apiserver and point its --etcd-servers-overrides to Leasehold`
 	}
-	return text + ". Stop that kube-apiserver and restore its --etcd-servers-overrides"
+	return text + ". Stop that kube-apiserver and point its --etcd-servers-overrides to Leasehold"
 }
 
 func age(t time.Time) time.Duration {

@@ -184,7 +184,7 @@ func (s *survey) next(status *Status) string {
 	case len(status.Alarms) > 0:
 		return "follow the instructions in the alarm"
 	case inUse && !configured:
-		return "nothing. To roll back, first set --move-etcd-endpoints on each node"
+		return "nothing; the Leases are already in Leasehold. To roll back, first set --move-etcd-endpoints on each node"
 	case s.Phase == fsm.Away && status.Gate == "":
 		return "nothing; Leasehold can be stopped. To migrate again, run `leasehold move start`"
 	case s.unable() != "":
@@ -198,11 +198,11 @@ func (s *survey) next(status *Status) string {
 	case !inUse:
 		return "run `leasehold move start`"
 	case s.Base == 0 && s.revisionsAreNear():
-		return "nothing. To roll back, stop the kube-apiservers and use `leasehold snapshot to-etcd`"
+		return "nothing; the Leases are already in Leasehold. To roll back, stop the kube-apiservers and use `leasehold snapshot to-etcd`"
 	case s.watchCaches() == 0 && (status.Sealed || s.Base == 0):
-		return "nothing. To roll back, run `leasehold move back`"
+		return "nothing; the Leases are already in Leasehold. To roll back, run `leasehold move back`"
 	case status.Sealed || s.Base == 0:
-		return "nothing. To roll back, restart the kube-apiservers one at a time with " + cacheFlag(s.Candidates) + ", then run `leasehold move back`"
+		return "nothing; the Leases are already in Leasehold. To roll back, restart the kube-apiservers one at a time with " + cacheFlag(s.Candidates) + ", then run `leasehold move back`"
 	}
 	return "run `leasehold move seal FILE`. It backs up the main etcd's old Leases to FILE, then makes etcd's copies unreadable by kube-apiserver. Connect to etcd with the same flags or ETCDCTL_* variables as for etcdctl"
 }
@@ -211,10 +211,10 @@ func (s *survey) nextInRelay(status *Status) string {
 	toRelay, toDirect := named(status.Servers, direct, unseen), named(status.Servers, relayed)
 	switch left := Settle - s.sinceReturn(); {
 	case s.Returned != 0 && left > 0:
-		return fmt.Sprintf("wait %s, until all informers have relisted. Then restart the kube-apiservers one at a time, removing --etcd-servers-overrides for Leases and %s",
+		return fmt.Sprintf("wait %s, until all informers have relisted. Then restart the kube-apiservers one at a time, removing two settings: the --etcd-servers-overrides entry for Leases, and %s",
 			left.Round(time.Second), cacheFlag(s.Candidates))
 	case s.Returned != 0 && toDirect != "":
-		return fmt.Sprintf("restart the kube-apiserver %s without --etcd-servers-overrides and --watch-cache-sizes for Leases, one at a time; then run `leasehold move finish`", toDirect)
+		return fmt.Sprintf("restart the kube-apiserver %s, one at a time, with the Lease entries removed from --etcd-servers-overrides and --watch-cache-sizes; then run `leasehold move finish`", toDirect)
 	case s.Returned != 0:
 		return "once no kube-apiserver has --etcd-servers-overrides pointing to Leasehold, run `leasehold move finish`"
 	case !status.Copied:

@@ -122,7 +122,7 @@ func (c *Cluster) probe(ctx context.Context, uid *types.UID) error {
 		return err
 	}
 	if known := ptr.Deref(uid, ""); known != "" && known != lease.UID {
-		return errors.New("the Lease has a different UID with the new kubeconfig, which may be for another cluster")
+		return errors.New("the new kubeconfig may be for another cluster: the Lease read through it has a different UID")
 	}
 	if lease.ResourceVersion == "" {
 		return nil

@@ -30,7 +30,7 @@ const (
 
 var (
 	takeoversDesc = prometheus.NewDesc("leasehold_lease_recent_takeovers",
-		"How often in the last 30 minutes a Lease changed holder without being released, or its leasehold lock command failed, capped at 50. Reported from a count of 3, or from 5 if over 20 Leases qualify, for at most 20 Leases. Excludes servers' identity Leases.",
+		"Takeovers (holder changes without a release) and failed 'leasehold lock' commands per Lease in the last 30 minutes, capped at 50. Lists up to 20 Leases with a count of at least 3; if more qualify, the minimum is 5. Excludes servers' identity Leases.",
 		[]string{"lease"}, nil)
 	expiredDesc = prometheus.NewDesc("leasehold_recently_expired_leases",
 		"Leases that expired in the last 10 minutes, and are still expired or were taken over.", nil, nil)

@@ -152,7 +152,7 @@ func TestLeasesThatCameByABackupGoBackLive(t *testing.T) {
 	w.put(gateKey, "closed 1 ANOTHER")
 	w.refused("etcdctl del "+gateKey, "back")
 	w.delete(gateKey)
-	require.NoError(t, w.awaitStatus("next: nothing. To roll back, run `leasehold move back`"))
+	require.NoError(t, w.awaitStatus("next: nothing; the Leases are already in Leasehold. To roll back, run `leasehold move back`"))
 	w.must("back")
 	w.awaitWrites(c)
 	c.stop()

@@ -19,7 +19,7 @@ func TestSealSavesFirstAndIsUndoneWithoutLeasehold(t *testing.T) {
 	before := w.stored(leases)
 
 	assert.Contains(t, w.must("seal", file, "--dry-run"), "2 objects under /registry/leases/")
-	w.refused("check --endpoints and --etcd-prefix", "seal", file, "--etcd-prefix", "/other")
+	w.refused("Check --endpoints and --etcd-prefix", "seal", file, "--etcd-prefix", "/other")
 	w.refused("nothing was overwritten", "seal", filepath.Join(dir, "missing", "sealed"))
 	program.MustRun(t, "snapshot", "save", file, "--kubeconfig", w.kubeconfig)
 	w.refused("is an existing backup", "seal", file)

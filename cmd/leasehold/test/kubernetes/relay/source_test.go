@@ -77,7 +77,7 @@ func TestANewClusterStartsInLeaseholdAndGoesBackLive(t *testing.T) {
 	w.put(defaultNamespace, "a namespace")
 	w.writeLease("default/job", "first")
 	assert.Empty(t, w.stored(leases))
-	require.NoError(t, w.awaitStatus("next: nothing. To roll back, run `leasehold move back`"))
+	require.NoError(t, w.awaitStatus("next: nothing; the Leases are already in Leasehold. To roll back, run `leasehold move back`"))
 	w.must("back")
 	assert.Equal(t, leaseValue("default/job", "first"), w.stored(leases)["default/job"])
 }
