@@ -19,9 +19,9 @@ type addresses struct {
 	node      atomic.Pointer[Node] // nil until the Node has been created
 
 	mu         sync.Mutex                   // guards what follows
-	advertised map[string]string            // by ID: the address that the member itself has advertised since this process started
-	stored     map[string]string            // by ID: the last known address, which is persisted under raftstore.KeyAddresses
-	reported   map[string]map[string]string // by sender ID: the addresses of all members, as that sender last reported them
+	advertised map[string]string            // member ID -> the address that this member has advertised for itself since the local process started
+	stored     map[string]string            // member ID -> last known address; persisted under raftstore.KeyAddresses
+	reported   map[string]map[string]string // reporting member's ID -> member ID -> the address in the latest report
 }
 
 func newAddresses(initial map[string]string) *addresses {
@@ -38,7 +38,7 @@ func (a *addresses) setAdvertised(id, address string) {
 	a.advertised[id] = address
 }
 
-// setReported records the addresses of all members, as reported by the member from.
+// setReported records the addresses of all members, as reported by the member whose ID is from.
 func (a *addresses) setReported(from string, all map[string]string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -65,7 +65,7 @@ func (a *addresses) resolve(id string) []string {
 	if initial == a.placement.Ignored[id] {
 		initial = ""
 	}
-	// Order: what the member itself advertised, then its last known address, then flags and the state machine, which may both be older.
+	// Most likely first. Config.Initial and the state machine follow the last known address, because both may be out of date.
 	candidates := []string{a.advertised[id], a.stored[id], initial, fromStateMachine}
 	for _, from := range slices.Sorted(maps.Keys(a.reported)) {
 		candidates = append(candidates, a.reported[from][id])
@@ -118,7 +118,7 @@ func (a *addresses) known() map[string]string {
 			ids[string(server.ID)] = true
 		}
 	}
-	if len(ids) == 0 || n.admissionIndex.Load() != 0 { // the state machine lists no members yet, or this node has just joined and is still catching up
+	if len(ids) == 0 || n.admissionIndex.Load() != 0 { // the member list is missing or may be outdated, so add the stored and initial members
 		a.mu.Lock()
 		for _, source := range []map[string]string{a.stored, a.initial} {
 			for id := range source {

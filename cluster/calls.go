@@ -20,18 +20,18 @@ const (
 	kindReadIndex    byte = 4  // get a read index from the leader: empty -> index (8 bytes)
 	kindTransfer     byte = 5  // transfer leadership: ID of the target, or empty for any voter -> empty
 	kindMember       byte = 6  // list or change the members: memberRequest -> memberResponse
-	kindLeave        byte = 7  // make a member drain its clients before its removal, then respond: its data directory ID (optional) -> empty
+	kindLeave        byte = 7  // drain the receiver's clients before it is removed: the receiver's data directory ID (optional) -> empty
 	kindHash         byte = 8  // get the state hash at a log index: index (8 bytes) -> hash (8 bytes)
 	kindQuestion     byte = 9  // call Config.Answer on a member: argument of AskMembers -> result of Config.Answer
 	kindFsyncLatency byte = 10 // get the mean fsync latency of a ready member: empty -> nanoseconds (8 bytes)
-	kindSlowLeader   byte = 11 // exchange slow-leader reports: slow leader's ID (optional) -> last log index (8 bytes), slow leader's ID (optional)
+	kindSlowLeader   byte = 11 // compare views on whether the leader is slow: leader's ID if slow -> last log index (8 bytes), leader's ID if slow
 )
 
 // peerClient sends this node's RPCs to its peers.
 type peerClient struct{ *rpc.Client }
 
-// newPeerClient returns the RPC client. A new connection is not closed as hung during its first 2*Timing.Call. That is longer than the
-// proposer's RPC timeout, so an RPC that times out on an old connection cannot close the connection that replaced it.
+// newPeerClient returns the RPC client. The client may close a connection as hung after an RPC timeout, but not in its first 2*Timing.Call.
+// That period exceeds the proposer's RPC timeout, so a timeout on an old connection cannot close the connection that replaced it.
 func newPeerClient(n *Node) *peerClient {
 	return &peerClient{rpc.NewClient(n.ctx, helloExchanger{n}, 2*n.timing.Call, n.timing.Call/2)}
 }
@@ -65,7 +65,7 @@ func (c *peerClient) identity(ctx context.Context, peer string) (identity, error
 // unknownKind returns the error text for an RPC kind that this version does not support. Newer versions match this text: do not change it.
 func unknownKind(kind byte) string { return fmt.Sprintf("call of kind %d is not known here", kind) }
 
-// ErrNotTold means that a member's version is too old to support AskMembers. Other processes match the text of this error.
+// ErrNotTold means that a member's version is too old to support AskMembers. Do not change its text, which other processes match.
 var ErrNotTold = errors.New("it runs an older version, which does not report its status to other members")
 
 var errNoResponse = errors.New("the member did not respond in time: its process may be hung, or the network may be down")
@@ -103,7 +103,7 @@ func (n *Node) askMembers(ctx context.Context, kind byte, question []byte) map[s
 	return responses
 }
 
-// askMember sends one RPC to a member. Unlike peerClient.Ask, it keeps the connection open after a timeout, because proposals share it.
+// askMember sends one RPC to a member. Unlike peerClient.Ask, it does not close the connection after a timeout, which would disrupt proposals on it.
 func (n *Node) askMember(ctx context.Context, id string, kind byte, question []byte) Answer {
 	done := make(chan Answer, 1)
 	sentAt := time.Now()

@@ -17,7 +17,7 @@ func (n *Node) Close(ctx context.Context) error {
 	return n.lifecycle.stop(func() error {
 		n.readiness.stop()        // report not ready, so that clients move to another node
 		n.proposer.Close()        // no new proposals
-		n.drain(ctx)              // proposals in flight need a leader, which may be this node
+		n.drain(ctx)              // before the handover, because proposals in flight need a leader, which may be this node
 		n.handOverLeadership(ctx) // saves the other nodes from waiting for an election timeout
 		return n.shutdown()
 	})
@@ -52,18 +52,18 @@ func (n *Node) shutdown() error {
 	}
 	n.client.Close()                // fails outgoing RPCs, which unblocks their callers
 	n.server.close()                // cancels incoming RPCs, which may be waiting for Raft
-	collectErr(n.transport.Close()) // otherwise Raft's shutdown waits for its RPCs and incoming snapshots, possibly for minutes
+	collectErr(n.transport.Close()) // must precede stopRaft, which could otherwise wait minutes for RPCs and incoming snapshots
 	closeStores := n.stores.Close
 	if err := n.stopRaft(); err != nil {
 		collectErr(err)
 		closeStores = n.stores.CloseInUse
 	}
 	n.tasks.Wait()      // after stopRaft, because tasks may be blocked on Raft
-	n.committer.Close() // Raft will complete no more entries
+	n.committer.Close() // stops waiting for pending entries, which the stopped Raft will never complete
 	n.proposer.Stop()   // fails the remaining proposals, which can no longer get a result
 	collectErr(closeStores())
 	if n.config.Release != nil {
-		collectErr(n.config.Release()) // the last step: another process may use the data directory now
+		collectErr(n.config.Release()) // must be last, because it lets another process use the data directory
 	}
 	return errors.Join(errs...)
 }
@@ -78,7 +78,7 @@ func (n *Node) stopRaft() error {
 	defer cancel()
 	select {
 	case <-raftnet.Done(r.Shutdown()):
-		_ = n.log.AwaitDurable(r.LastIndex(), ctx.Done()) // a failed write has already been reported to Config.Exit
+		_ = n.log.AwaitDurable(r.LastIndex(), ctx.Done()) // the error can be ignored: a failed write has already called Config.Exit
 	case <-ctx.Done():
 	}
 	if ctx.Err() != nil {

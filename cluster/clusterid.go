@@ -8,15 +8,15 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// backupIDKey is the key of a hidden object in the state, whose UID is the backup ID (see ClusterID). The object is created when the ID is
-// first needed. It is an ordinary object that older versions can read, so creating it requires no feature level.
+// backupIDKey is the key of a hidden object in the replicated state. That object's UID is the cluster's ID for backups (see ClusterID).
+// It is created on first use. Older versions can read it like any other object, so creating it does not require a higher feature level.
 var backupIDKey = fsm.Key{Resource: "cluster", Name: "id"}
 
 // ClusterID identifies a cluster in the names of its scheduled backups, and is therefore also called the backup ID. It is random, the same on all
 // nodes, and changes only in a restore or recovery. Nodes recognize their peers by a different ID, Status.Cluster.
 type ClusterID struct {
 	Name  string // the random ID; "" if it has not been created yet
-	Since uint64 // first revision after a restore or recovery; 0 if the cluster started empty, or under a version that had no ClusterID
+	Since uint64 // the first revision after the last restore or recovery; 0 if there was none, or if it was done by a version without ClusterID
 }
 
 // ClusterID returns the ID that labels this cluster's backups (not Status.Cluster), and creates it if needed. Its errors are those of Propose.

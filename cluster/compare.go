@@ -18,14 +18,14 @@ const (
 	compareInterval = time.Minute
 	// compareTimeout bounds the wait for the other members' state hashes. Each member must first apply the log up to the compared index.
 	compareTimeout = 20 * time.Second
-	// markPollInterval is how often a node checks for a new mark (a log entry that triggers a comparison), and retries a hash request.
+	// markPollInterval is the time between checks for a new mark (a log entry that triggers a comparison), and between retries of a hash request.
 	markPollInterval = time.Second
 )
 
 // stateHashes stores the hashes of this node's state at recent marks. A mark is a log entry at which all replicas compare their states.
 type stateHashes struct {
 	mu          sync.Mutex        // guards what follows
-	hashes      map[uint64]uint64 // by log index of the mark; at most maxStoredHashes
+	hashes      map[uint64]uint64 // log index of a mark -> state hash; has at most maxStoredHashes entries
 	indexes     []uint64          // keys of hashes, oldest first
 	agreedIndex uint64            // index of the last mark at which a majority had the same state as this node
 }
@@ -98,7 +98,7 @@ func (n *Node) compareReplicas(ctx context.Context) {
 			if mark == nil {
 				continue
 			}
-			index := mark.Index // copied, so that the old state that mark references can be garbage collected during the comparison
+			index := mark.Index // keep only the index, so that the old state in mark can be garbage collected during the comparison
 			n.stateHashes.add(index, mark.Hash())
 			if err := n.compareAt(ctx, index); err != nil {
 				n.exitOnStateMismatch(err)
@@ -108,7 +108,7 @@ func (n *Node) compareReplicas(ctx context.Context) {
 	}
 }
 
-// compareAt compares the members' state hashes at a log index. It returns ErrDiffers if a majority agrees on another hash than this node's.
+// compareAt compares the members' state hashes at a log index. It returns ErrDiffers if a majority shares a hash that differs from this node's.
 func (n *Node) compareAt(ctx context.Context, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, n.overridable("compareWithin", compareTimeout, compareTimeout/10))
 	defer cancel()

@@ -24,21 +24,21 @@ type Config struct {
 	// ID is this node's permanent name. A data directory belongs to one ID.
 	ID string
 	// Initial maps the ID of each member of a new cluster, including this node, to its peer address. Once the data directory belongs to a
-	// cluster, Initial only supplies addresses.
+	// cluster, Initial no longer defines the members, and is used to look up their addresses.
 	Initial map[string]string
-	// Advertise is the host:port at which the other members reach this node's peer port. It may change across restarts. If it is empty, the
-	// node advertises no address, and dials each member in Initial only at the address given there: the addresses that peers advertise may
-	// not be reachable from this node.
+	// Advertise is the host:port at which the other members reach this node's peer port. It may change across restarts.
+	// If it is empty, this node advertises no address. It then also dials the members in Initial only at the addresses in Initial,
+	// because the addresses that they advertise may not be reachable from this node.
 	Advertise string
-	// Join lists peer addresses of an existing cluster. If its data directory is empty, this node joins through them, and Initial only
-	// supplies addresses. With JoinAsNonvoter, the node stays a non-voter until PromoteMember is called for it.
+	// Join lists peer addresses of an existing cluster. A node with an empty data directory joins that cluster, and uses Initial only to look
+	// up addresses. With JoinAsNonvoter, the node stays a non-voter until PromoteMember is called for it.
 	Join           []string
 	JoinAsNonvoter bool
 	// Version is this node's version of Leasehold. It is sent to peers, and is used only in log and error messages.
 	Version string
-	// Leave, unless nil, is called just before this node is removed from the cluster. It must return once clients are drained or ctx is done.
+	// Leave, unless nil, drains this node's clients just before the node is removed from the cluster. It must return when finished or when ctx is done.
 	Leave func(ctx context.Context)
-	// Answer, unless nil, is the handler for the application-defined requests (question) that other members send with AskMembers.
+	// Answer, unless nil, handles the application-defined requests that other members send with AskMembers.
 	Answer func(ctx context.Context, question string) ([]byte, error)
 	// Seed is the restored state with which a new cluster starts, or nil for an empty cluster. Only the member that bootstraps the cluster,
 	// which has the lowest ID in Initial, may set it. Seed is ignored once the data directory belongs to a cluster.
@@ -48,24 +48,24 @@ type Config struct {
 
 	// Transport carries Raft's RPCs. It uses node IDs as addresses, so its LocalAddr must equal ID.
 	Transport raft.Transport
-	// Listener accepts, and Dial opens, the connections for RPCs between nodes other than Raft's. Node.Close closes Listener. If an
-	// accepted connection has a method PeerID() string, its result must match the ID that the caller sends.
+	// Listener and Dial provide the incoming and outgoing connections for non-Raft RPCs between nodes. Node.Close closes Listener.
+	// If an accepted connection has a method PeerID() string, the caller is rejected unless it identifies itself with that ID.
 	Listener net.Listener
 	Dial     func(ctx context.Context, id string) (net.Conn, error)
 
-	// JoinListener accepts, and JoinDial opens by address, the connections for joins, membership checks and probes. Close closes
-	// JoinListener. Both may be nil. If a connection has a method PeerNames() []string, the result must include the remote node's ID.
+	// JoinListener and JoinDial provide the connections for joins, membership checks and probes (periodic status queries to peers). Both may be nil.
+	// Node.Close closes JoinListener. If a connection has a method PeerNames() []string, the result must include the remote node's ID.
 	JoinListener net.Listener
 	JoinDial     func(ctx context.Context, address string) (net.Conn, error)
 
-	// Revoked, unless nil, returns an error if one of the certificates that a peer has sent is revoked. The peer port of OpenDirectory
-	// calls it for each new connection, and every few seconds for the open ones.
+	// Revoked, unless nil, returns an error if a certificate in a peer's chain is revoked. The TLS listener that OpenDirectory creates for
+	// peers calls it for each new connection, and every few seconds for the open ones.
 	Revoked func(chain []*x509.Certificate) error
-	// AuditJoin, unless nil, is called on the member that receives a join request. Calls for repeated rejections are rate limited.
+	// AuditJoin, unless nil, is called when this node receives a join request. For repeatedly rejected requests, the calls are rate limited.
 	AuditJoin func(JoinAttempt)
 
-	// Dir is the directory of the stores. If it is empty, Logs, Stable and Snapshots are used instead. In both cases, Open wraps the stores
-	// with raftstore.Guard.
+	// Dir is the directory that holds Raft's log, stable and snapshot stores. If it is empty, Logs, Stable and Snapshots are used instead.
+	// Either way, Open wraps the stores with raftstore.Guard.
 	Dir       string
 	Logs      raft.LogStore
 	Stable    raft.StableStore
@@ -84,20 +84,20 @@ type Config struct {
 	Exit   func(error)
 	Logger hclog.Logger
 
-	// ElectionTimeout is used for Raft's heartbeat, election and leader lease timeouts, and TimingOf derives the other timeouts from it.
-	// A shorter leader lease timeout would depose the leader whenever stalled disks delay the followers' heartbeat responses. Default 500 ms.
+	// ElectionTimeout sets Raft's heartbeat, election and leader lease timeouts. TimingOf derives the other timeouts from it. Default 500 ms.
+	// The leader lease is deliberately no shorter, or the leader would step down whenever stalled disks delay the followers' heartbeat responses.
 	ElectionTimeout time.Duration
 	// CommitTimeout is how long an idle leader waits before it sends its commit index to a follower. Default 250 ms, at most half of ElectionTimeout.
 	CommitTimeout time.Duration
-	// MaxAppendEntries bounds the entries of one AppendEntries RPC, which are also limited to 4 MiB in total. Default 64.
+	// MaxAppendEntries is the maximum number of entries in one AppendEntries RPC. Default 64. Their total size is also limited, to 4 MiB.
 	MaxAppendEntries int
-	// MaxEntry bounds the size of a batch of commands that a node sends to the leader; a larger command is sent alone. The leader combines
-	// batches into log entries of up to four times that size. Default 256 KiB.
+	// MaxEntry is the maximum size, in bytes, of a batch of commands that a node sends to the leader. A larger command is sent alone.
+	// It is not the limit for a log entry: the leader combines batches into entries of up to 4*MaxEntry. Default 256 KiB.
 	MaxEntry int
 	// MaxCommand is the size of the largest command that Propose accepts, in bytes. Default 4 MiB.
 	MaxCommand int
-	// MaxWaiting bounds the bytes, and MaxWaitingCommands the number, of proposals that wait on this node to be sent.
-	// Beyond them Propose returns ErrOverloaded. Defaults 64 MiB and 16384.
+	// MaxWaiting limits the total bytes of the proposals queued on this node for the leader, and MaxWaitingCommands limits their number.
+	// Beyond either limit, Propose returns ErrOverloaded. Defaults 64 MiB and 16384.
 	MaxWaiting         int
 	MaxWaitingCommands int
 

@@ -32,7 +32,7 @@ func (n *Node) committedLog() lineage.History {
 	return lineage.History{Log: n.stores.Log, End: end}
 }
 
-// fullCommittedLog is like committedLog, but also knows the terms of compacted entries. It takes the state machine's lock: never call it in AppendEntries.
+// fullCommittedLog is committedLog plus the terms of compacted entries. It takes the state machine's lock, so never call it while handling AppendEntries.
 func (n *Node) fullCommittedLog() lineage.History {
 	h := lineage.History{Log: n.stores.Log, End: n.appliedAtStart, Terms: lineage.TermsOf(n.machine)}
 	if h.Terms.Applied.Index >= h.End.Index {
@@ -41,8 +41,9 @@ func (n *Node) fullCommittedLog() lineage.History {
 	return h
 }
 
-// compareCommittedLogs reports whether a peer's committed log conflicts with this node's, using both nodes' comparisons. On a conflict it disconnects
-// from the peer, and also suspends serving if the peer has a leader with a different, no smaller set of voters. If the logs match, it reconnects.
+// compareCommittedLogs reports whether a peer's committed log conflicts with this node's, according to either node. A conflict disconnects
+// the peer, and a later match reconnects it. After a rollback past a membership change, both sides of a conflict can have a majority. So this
+// node also stops serving if the peer has a leader, and the peer's voter set differs from this node's and is at least as large.
 func (p *peers) compareCommittedLogs(resp response) (conflict bool) {
 	relation := max(resp.Relation, p.node.fullCommittedLog().Compare(resp.Committed))
 	if relation == lineage.Conflict {
@@ -85,8 +86,8 @@ func (p *peers) checkMayVote() error {
 	return nil
 }
 
-// reportedLogEnd returns the last log entry, by which a recovery finds the node with the newest log. A former leader that was reverted to an older
-// disk image reports its last applied entry instead, because the entries that it wrote after the revert may conflict with acknowledged ones.
+// reportedLogEnd returns the last log entry. A recovery compares these entries to find the node with the newest log. A former leader that was reverted
+// to an older disk image returns its last applied entry instead, because the entries that it wrote after the revert may conflict with acknowledged ones.
 func (p *peers) reportedLogEnd() (end lineage.Point, reverted bool) {
 	if end = logEnd(p.node.raft()); !p.Record().Abstains(end) {
 		return end, false
@@ -97,19 +98,19 @@ func (p *peers) reportedLogEnd() (end lineage.Point, reverted bool) {
 // filterRPC implements raftnet.Transport.Screen: it checks an incoming Raft RPC for log conflicts, and returns an error to reject it.
 func (p *peers) filterRPC(call raft.WithRPCHeader, currentTerm func() uint64) error {
 	n, from := p.node, string(call.GetRPCHeader().ID)
-	// Read the committed log before the term: any leader of that term or a later one must then have all of these entries.
+	// Read the committed log before calling currentTerm. In this order, any leader of the returned term or a later one must have all entries in committedLog.
 	committedLog := n.committedLog()
 	switch req := call.(type) {
 	case *raft.AppendEntriesRequest:
 		if req.Term >= currentTerm() && committedLog.Contradicts(req) {
 			p.markDiverged(from, "")
 		}
-		if req.Term >= currentTerm() && committedLog.Compare(raftnet.Previous(req)) == lineage.Conflict { // this node can never catch up, so it may vote again
+		if req.Term >= currentTerm() && committedLog.Compare(raftnet.Previous(req)) == lineage.Conflict { // catching up is impossible, so stop abstaining
 			p.EndAbstention()
 		}
 	case *raft.InstallSnapshotRequest:
-		// Only the sender knows whether its snapshot includes this node's committed entries, so probe the sender. Skip senders with a version
-		// up to v0.3.1 (Process is empty), which do not report that.
+		// Only the sender knows whether its snapshot includes this node's committed entries, so ask it with a probe, which disconnects it on a conflict.
+		// v0.3.1 and earlier cannot answer that, so skip them. They are recognized by an empty Process.
 		if sender := p.LastContact(from); committedLog.End.Index > 0 && sender.Process != "" {
 			ctx, cancel := context.WithTimeout(n.ctx, TimingOf(n.config.ElectionTimeout).Call) // the sender's RPC waits for this probe, so keep it short
 			n.prober.probe(ctx, from, sender.Incarnation, n.addresses.resolve(from))
@@ -129,7 +130,7 @@ func (p *peers) filterRPC(call raft.WithRPCHeader, currentTerm func() uint64) er
 // checkCandidate denies a vote if the candidate lacks an entry that another member has applied. Raft itself checks only against this node's log.
 func (p *peers) checkCandidate(candidate lineage.Point) error {
 	n := p.node
-	if candidate.Index == 0 || candidate.Before(n.committedLog().End) { // Raft itself rejects this candidate, and sends it the current term
+	if candidate.Index == 0 || candidate.Before(n.committedLog().End) { // leave the rejection to Raft, which also tells the candidate the current term
 		return nil
 	}
 	recent := p.Recent()
@@ -143,7 +144,7 @@ func (p *peers) checkCandidate(candidate lineage.Point) error {
 
 const persistAppliedInterval = 100 * time.Millisecond
 
-// persistApplied periodically writes the applied index to the data directory, until ctx is done. A failed write is harmless: the older index remains.
+// persistApplied periodically writes the applied index to the data directory, until ctx is done. A failed write only leaves the previous index there.
 func (n *Node) persistApplied(ctx context.Context) {
 	for stored := n.appliedAtStart.Index; ; {
 		stopping := n.machine.WaitIndex(ctx, stored+1) != nil || ctx.Err() != nil
@@ -173,7 +174,7 @@ type filteringTransport struct {
 	acked map[raft.ServerID]ackedLog
 }
 
-// ackedLog records up to which index a follower has acknowledged committed entries.
+// ackedLog is the highest committed index that a follower has acknowledged, and the ID of the follower's data directory at that time.
 type ackedLog struct {
 	incarnation string
 	index       uint64
@@ -188,7 +189,7 @@ func (t *filteringTransport) AppendEntries(id raft.ServerID, to raft.ServerAddre
 	previousAck := t.acked[id]
 	t.mu.Unlock()
 	if err := t.Inner.AppendEntries(id, to, req, resp); err != nil {
-		if raftnet.Disputed(err) { // report it here, because probes compare only committed entries and may miss this conflict
+		if raftnet.Disputed(err) { // the follower has a different entry at the same index and term; report it, as probes compare only committed entries
 			t.node.peers.Obstacle.Set(fmt.Errorf("%s says: %w. If this persists, see \"After a revert to a disk image\" in docs/reference/disk-images.md", id, err))
 		}
 		return err

@@ -9,12 +9,12 @@
 //   - A session numbers the commands of one process, so that a retried command is applied only once.
 //   - An incarnation is the random ID of a data directory.
 //   - A leader is ready for proposals once it has applied a command of its own term.
-//   - A generation is a cluster's position in a series of restores and recoveries.
+//   - A generation says which restore or recovery created a cluster, and which earlier clusters it replaces.
 //   - A drill is a test of a restore or recovery that runs beside the production cluster.
 //
-// Open (open.go) starts all goroutines of a node, and Close (close.go) stops them in order. lifecycle.go has the phases in between.
+// Open (open.go) starts all goroutines of a node, and Close (close.go) stops them in order. lifecycle.go defines the node's phases between the two.
 //
-// The packages below internal never import this one:
+// The packages in cluster/internal, none of which imports this package:
 //
 //	proposer     sends this node's commands to the leader until they have a result
 //	committer    batches commands into log entries on the leader

@@ -10,14 +10,14 @@ import (
 var (
 	// ErrUnknownOutcome says that a proposal may have been applied, may still be applied later, or may never be.
 	ErrUnknownOutcome = proposer.ErrUnknownOutcome
-	// ErrUnavailable says that nothing was done and a retry may succeed, usually because there is no leader or quorum. Errors with another
-	// cause wrap it with %.0w, which omits its text.
+	// ErrUnavailable says that nothing was done and a retry may succeed. Its text blames a missing quorum, the usual cause.
+	// For any other cause, wrap it with %.0w, which keeps errors.Is working but omits that text.
 	ErrUnavailable = proposer.ErrUnavailable
 	// ErrOverloaded says that nothing was done because too many requests are queued.
 	ErrOverloaded = rpc.ErrOverloaded
 	// ErrTooLarge says that nothing was done because the object does not fit into a log entry.
 	ErrTooLarge = proposer.ErrTooLarge
-	// ErrNotVoter says that nothing was done because the node that should become leader is not a voter.
+	// ErrNotVoter says that nothing was done because the target of a leadership transfer is not a voter.
 	ErrNotVoter = errors.New("not a voting member of the cluster")
 	// ErrNotMember says that a node is not a member of the cluster, and that nothing was done.
 	ErrNotMember = errors.New("not a member of the cluster")
@@ -49,7 +49,7 @@ var errIncarnationRejected = errors.New("this node's ID is registered with a dif
 // errFormerClusterData says that a new cluster cannot start from a restored state, because a node still has the former cluster's data.
 var errFormerClusterData = errors.New("see \"After a restore\" in docs/operations/troubleshooting.md")
 
-// errJoinNotStored is the positive response to a dry run of a join (purposeCheckJoin). The joining node then persists Config.Join, and joins.
+// errJoinNotStored is not a failure: it says that the dry run of a join (purposeCheckJoin) passed. The joining node then persists Config.Join and joins.
 var errJoinNotStored = errors.New("the joining node must first store its --join addresses")
 
 // errMustTransferFirst says that a leader cannot remove itself, and must first transfer leadership.
@@ -65,7 +65,7 @@ var errorsByCode = map[string]error{
 	"hand over":  errMustTransferFirst,
 }
 
-// rejectionError matches the sentinel error kind in errors.Is, but prints only text, such as a message received from another node.
+// rejectionError is an error whose message is the field text (often received from another node), and which errors.Is matches to the field kind.
 type rejectionError struct {
 	text string
 	kind error

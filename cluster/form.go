@@ -93,12 +93,12 @@ func (n *Node) bootstrapOrJoin(ctx context.Context) error {
 	}
 }
 
-// blockIfAlreadyMember keeps a node that has lost its data from bootstrapping a second, single-node cluster. Such a node has no peer to ask, so
-// it waits to be dialed: its cluster would dial at least every two election timeouts. If a cluster does, the call blocks until ctx is done.
+// blockIfAlreadyMember keeps a node that has lost its data from bootstrapping a second, single-node cluster. Such a node has no peer to ask, so it waits
+// briefly to be dialed: a cluster dials its members at least every two election timeouts. If a cluster dials this node, the call blocks until ctx is done.
 func (n *Node) blockIfAlreadyMember(ctx context.Context) error {
 	n.waitForOtherClusters(ctx)
 	return n.blockIfClaimed(ctx, "the data directory is empty, but %s expects this node to be a member of its cluster: check that the data volume is mounted. "+
-		"If the data is lost, stop this node and run `leasehold repair --data-is-lost` (add --config and --join if the cluster was rebuilt by a recovery or restore). "+
+		"If the data is lost, stop this node and run `leasehold repair --data-is-lost` (after a recovery or restore, add --config and --join). "+
 		"If that cluster is no longer in use, stop its nodes and restart this node with a new data directory")
 }
 
@@ -113,8 +113,8 @@ func (n *Node) waitForOtherClusters(ctx context.Context) {
 	}
 }
 
-// blockIfClaimed returns at once unless there is a claimant: another node whose cluster or data would conflict with a bootstrap by this node.
-// If there is one, it logs format with the claimant's name for %s, and blocks until ctx is done.
+// blockIfClaimed blocks until ctx is done if a claimant is on record: another node whose cluster or data would conflict with a bootstrap
+// by this node. It first logs format, with the claimant's name in place of %s. Without a claimant, it returns at once.
 func (n *Node) blockIfClaimed(ctx context.Context, format string) error {
 	claimant := n.peers.Record().Claimant
 	if claimant == "" {
@@ -130,7 +130,8 @@ func (n *Node) blockIfClaimed(ctx context.Context, format string) error {
 	return ctx.Err()
 }
 
-// confirmWiped is called when one peer has another data directory on record for this node. It returns ErrWiped if a quorum agrees, or else a retryable error.
+// confirmWiped checks one peer's claim that this node's ID is registered with a different data directory. It returns ErrWiped if a quorum
+// confirms the claim, and a retryable error if not.
 func (n *Node) confirmWiped(ctx context.Context, rejection error) error {
 	if n.config.JoinDial == nil { // without joins no member is ever replaced, so the peer's information cannot be stale
 		return ErrWiped
@@ -138,11 +139,11 @@ func (n *Node) confirmWiped(ctx context.Context, rejection error) error {
 	if err := n.askWhetherMember(ctx); errors.Is(err, ErrWiped) {
 		return err
 	}
-	return fmt.Errorf("%w (one peer's report, which no majority has confirmed yet). Check that each node has its own data volume mounted", rejection)
+	return fmt.Errorf("%w (only one peer reports this, which no majority has confirmed yet). Check that each node has its own data volume mounted", rejection)
 }
 
-// surveyInitialMembers asks all other initial members for their identity. alreadyMember reports that one of them belongs to a cluster
-// with this node's data directory. Otherwise, if err is nil, all data directories are empty, and incarnations has their IDs by member ID.
+// surveyInitialMembers asks all other initial members for their identity. alreadyMember is true if one of them is in a cluster that has registered
+// this node's data directory. If it is false and err is nil, all their data directories are empty, and incarnations maps member IDs to directory IDs.
 func (n *Node) surveyInitialMembers(ctx context.Context) (incarnations map[string]string, alreadyMember bool, err error) {
 	type result struct {
 		id  identity
@@ -175,7 +176,7 @@ func (n *Node) surveyInitialMembers(ctx context.Context) (incarnations map[strin
 		incarnationMismatch := errors.Is(reply.err, errIncarnationRejected) || reply.id.Known != "" && reply.id.Known != n.config.Incarnation
 		switch {
 		case restoreInProgress && (incarnationMismatch || reply.err == nil && !reply.id.Empty && reply.id.Known == ""):
-			return nil, false, rejectionError{fmt.Sprintf("a restore is in progress, but %s still has data of the former cluster. To replace that cluster, move that data elsewhere and restart %s with a new, empty data directory", id, id), errFormerClusterData}
+			return nil, false, rejectionError{fmt.Sprintf("a restore is in progress, but %s still has data of the former cluster. To continue the restore, restart %s with a new, empty data directory, and keep the old one as a backup", id, id), errFormerClusterData}
 		case errors.Is(reply.err, errIncarnationRejected):
 			return nil, false, reply.err
 		case reply.err != nil:
@@ -258,8 +259,8 @@ func (n *Node) initLog(members raft.Configuration) error {
 	return sink.Close()
 }
 
-// commitInitialMembers commits the IDs of the members' data directories (incarnations), before this leader accepts proposals. If a version up
-// to v0.3.0 bootstrapped the cluster, Raft's configuration lacks these IDs, and the leader gets them from the member that bootstrapped it.
+// commitInitialMembers commits the IDs of the members' data directories (incarnations), before this leader accepts proposals. It takes them
+// from Raft's configuration. v0.3.0 and earlier did not store them there, so for a cluster that they formed, it asks the member that bootstrapped it.
 func (n *Node) commitInitialMembers(ctx context.Context) error {
 	incarnations := make(map[string]string)
 	for _, server := range n.servers() {

@@ -26,10 +26,10 @@ type hello struct {
 	Cluster     string `json:"cluster,omitempty"`
 	Process     string `json:"process,omitempty"`   // random ID of the sender's process
 	Peer        string `json:"peer"`                // the node ID that the sender expects the receiver to have
-	Directory   string `json:"directory,omitempty"` // the ID of Peer's data directory, according to the sender
+	Directory   string `json:"directory,omitempty"` // the data directory ID that the sender expects the receiver to have
 	Address     string `json:"address,omitempty"`   // the sender's peer address
 	Refusal     string `json:"refusal,omitempty"`   // only in the response: why the connection is rejected
-	Wiped       bool   `json:"wiped,omitempty"`     // only in the response: rejected because another data directory is on record for the caller
+	Wiped       bool   `json:"wiped,omitempty"`     // only in the response: rejected because the caller's ID is registered with a different data directory
 }
 
 const helloVersion = 1
@@ -55,11 +55,11 @@ type identity struct {
 	Restored    bool   `json:"restored,omitempty"` // the responder is about to bootstrap a cluster from a restored state
 	Known       string `json:"known"`              // the ID of the caller's data directory according to the responder, or ""
 
-	Forming map[string]string `json:"forming,omitempty"` // node ID -> data directory ID of the members with which the responder formed the cluster, or nil
+	Forming map[string]string `json:"forming,omitempty"` // if the responder bootstrapped the cluster, the initial members' data directory IDs by node ID
 
 	Level     uint64            `json:"level,omitempty"` // the highest feature level that the responder supports; 0 means fsm.LevelFirst
 	Version   string            `json:"version,omitempty"`
-	Initial   []string          `json:"initial,omitempty"`   // sorted IDs of the responder's initial members; nil if it joins instead
+	Initial   []string          `json:"initial,omitempty"`   // the sorted IDs in the responder's Config.Initial; nil if the responder has Config.Join set
 	Addresses map[string]string `json:"addresses,omitempty"` // the members' peer addresses, as far as the responder knows them
 }
 
@@ -143,7 +143,7 @@ func authenticatedID(conn net.Conn) string {
 
 func (n *Node) identity(callerID string) identity {
 	known := ""
-	if n.isVoter(callerID) { // a non-voter gets no directory ID, so it joins again, which completes an interrupted join
+	if n.isVoter(callerID) { // withhold the ID from a non-voter, so that it repeats its join, which may have been interrupted
 		known = n.incarnationOf(callerID)
 	}
 	return identity{
@@ -178,7 +178,7 @@ func encodeJSON(v any) []byte {
 }
 
 // bootstrapRecord has the data directory IDs (incarnations) of all initial members. The bootstrapping member persists them before it creates the
-// cluster, and reuses them after a crash. Collecting the IDs again could fail: that requires all members to be empty, and some may have started Raft.
+// cluster, and reuses them after a crash. It cannot rely on asking again: that works only while no member has started Raft.
 type bootstrapRecord struct {
 	mu           sync.Mutex // guards incarnations
 	incarnations map[string]string
@@ -191,8 +191,8 @@ func (f *bootstrapRecord) known() map[string]string {
 	return f.incarnations
 }
 
-// recordRejectingMember writes a member that has kept this node from starting to the members file, unless that file exists. If the data
-// directory is otherwise empty, `leasehold repair` needs this file to identify the cluster that the node belongs to.
+// recordRejectingMember creates datadir.MembersFile, unless it exists, and lists in it a member that has kept this node from starting.
+// If the data directory is otherwise empty, `leasehold repair` needs this file to identify the cluster that this node belongs to.
 func (n *Node) recordRejectingMember(memberID, incarnation string) {
 	if n.config.Dir == "" || incarnation == "" || durable.Exists(filepath.Join(n.config.Dir, datadir.MembersFile)) {
 		return

@@ -9,11 +9,10 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/datadir"
 )
 
-// Raft identifies members by ID, but a replacement node may reuse the ID of a removed member. A vote must belong to one data directory, so a member's
-// address in Raft's configuration is ID/INCARNATION, where the incarnation is the directory's random ID. The member records in the state machine are
-// not enough, because Raft acts on a configuration before it is applied. Versions up to v0.3.0 write only the ID, and ignore the address.
+// An incarnation is the random ID of a data directory. A replacement node may reuse a removed member's node ID, but a vote must belong to one data directory.
+// So a member's address in Raft's configuration is ID/INCARNATION. Recording the incarnation only in the state machine would not be enough, because Raft acts
+// on a configuration before it is applied. v0.3.0 and earlier write only the node ID as the address, and never use the address.
 
-// raftAddress returns the address of a member in Raft's configuration.
 func raftAddress(id, incarnation string) raft.ServerAddress {
 	if incarnation == "" {
 		return raft.ServerAddress(id)
@@ -44,7 +43,7 @@ func (n *Node) incarnationOf(id string) string {
 	if incarnation, _ := n.configuredIncarnation(id); incarnation != "" || !n.inConfiguration(id) {
 		return incarnation
 	}
-	// Versions up to v0.3.0 left the ID out of the configuration. Use the first other member list that includes this node's data directory.
+	// v0.3.0 and earlier left the incarnation out of Raft's configuration. Fall back to the first of these lists that has this node's own incarnation.
 	for _, known := range []datadir.Members{n.memberIncarnations(), n.membersAtStart, n.bootstrapRecord.known()} {
 		if known[n.config.ID] == n.config.Incarnation {
 			return known[id]

@@ -43,7 +43,7 @@ func (n *Node) joinCluster(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("%s: %w", address, err))
 		}
 		if n.joinAddressesDropped {
-			errs = append(errs, errors.New("the other addresses in --join are ignored, because the cluster that was contacted first may already have added this node. "+
+			errs = append(errs, errors.New("the other addresses in --join are ignored, because this node has already asked one cluster to add it. "+
 				"To use the other addresses, remove this node from that cluster's members (if listed), and start the node with a new, empty data directory"))
 		}
 		err := fmt.Errorf("waiting to join: %w", errors.Join(errs...))
@@ -60,9 +60,9 @@ func (n *Node) joinCluster(ctx context.Context) error {
 	}
 }
 
-// requestJoin asks the node at address to add this node to its cluster. A request that appears to fail may still succeed. If the node then
-// joined a second cluster, the first would overwrite its data. So the node persists Config.Join before its first real request, and uses
-// only those addresses from then on.
+// requestJoin asks the node at address to add this node to its cluster. A request that appears to fail may still succeed, and if this node then joined a second
+// cluster, the first would overwrite its data. To prevent that, this node starts with a dry run (purposeCheckJoin), persists Config.Join before it sends a real
+// request, and uses only those addresses from then on.
 func (n *Node) requestJoin(ctx context.Context, address string) (response, error) {
 	if n.joinAddressesStored {
 		return n.sendQuery(ctx, address, n.newQuery(purposeJoin))
@@ -90,7 +90,7 @@ func (n *Node) loadJoinAddresses() error {
 	n.joinAddressesDropped = len(n.config.Join) < configuredCount
 	if len(n.config.Join) == 0 {
 		return fmt.Errorf("this node has already asked a cluster at other --join addresses to add it, and may have been added. To finish that join, start this node with --join %s. "+
-			"To use other addresses, first empty the data directory, which contains no Leases yet", strings.Join(stored, ","))
+			"To use the new addresses, first empty the data directory, which contains no Leases yet", strings.Join(stored, ","))
 	}
 	return nil
 }

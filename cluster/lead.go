@@ -127,8 +127,8 @@ func (n *Node) prepareToLead(ctx context.Context) error {
 	return nil
 }
 
-// rejectQueuedCommands keeps abandoned writes from committing ahead of their clients' retries when a new leader is slow to become ready.
-// Until stop is called, it periodically rejects all queued commands. Proposers resend only those whose client is still waiting.
+// rejectQueuedCommands periodically rejects all queued commands until stop is called. Proposers resend only those whose client is still waiting. Without this,
+// a new leader that is slow to become ready could commit a write that its client has given up on, ahead of that client's retry.
 func (n *Node) rejectQueuedCommands(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -151,7 +151,7 @@ func (n *Node) rejectQueuedCommands(ctx context.Context) (stop func()) {
 
 // AwaitLeading waits until this node is the leader and has applied every acknowledged change. The returned context is canceled when this
 // node learns that it no longer leads. Another node may be elected before that, so work under this context must be safe even if two nodes
-// do it. The error is that of ctx, or ErrClosed.
+// do it at once. AwaitLeading fails with ctx.Err(), or with ErrClosed if the node stops.
 func (n *Node) AwaitLeading(ctx context.Context) (context.Context, error) {
 	for {
 		if err := ctx.Err(); err != nil {

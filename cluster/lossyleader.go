@@ -19,12 +19,12 @@ type leaderLink struct {
 
 	mu               sync.Mutex    // guards what follows
 	lastCallDuration time.Duration // duration of the latest read index RPC
-	slowLeader       string        // the leader's ID if RPCs to the leader take much longer than RPCs to a majority, or ""
-	lastPeerReport   time.Time     // when this node last started measuring RPC latencies because another member reported a slow leader
+	slowLeader       string        // the leader's ID while it responds much more slowly than a majority of the voters; otherwise ""
+	lastPeerReport   time.Time     // when a peer's report of a slow leader last triggered measureLatencies
 }
 
-// observeCall records the duration of an RPC to the leader. If it exceeds the previous RPC's by limit or more, it starts measureLatencies.
-// Using the increase means that a leader with high but constant latency is examined only once.
+// observeCall records the duration of an RPC to the leader, and triggers measureLatencies if the RPC took at least limit longer than the previous one. It tests
+// the increase, not the duration, so that a leader with high but constant latency triggers only one measurement.
 func (l *leaderLink) observeCall(took, limit time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -40,8 +40,9 @@ func (l *leaderLink) setSlowLeader(leader string) {
 	l.slowLeader = leader
 }
 
-// replaceSlowLeader runs until ctx is done, and replaces the leader if a majority has much slower connections to it than to each other. Raft alone keeps
-// a leader while some heartbeats arrive, even if packet loss delays every RPC for seconds. The followers decide, because they can still communicate.
+// replaceSlowLeader replaces the leader whenever a majority of the voters reach it much more slowly than they reach each other, until ctx is done. Raft alone
+// keeps a leader as long as some heartbeats arrive, even if packet loss delays every RPC for seconds. The followers make the decision, because their
+// connections to each other still work.
 func (n *Node) replaceSlowLeader(ctx context.Context) {
 	for {
 		select {
@@ -132,7 +133,8 @@ func (s *server) handleSlowLeader(reportedLeader []byte, reply rpc.Reply) {
 		return
 	}
 	l.mu.Lock()
-	if len(reportedLeader) > 0 && time.Since(l.lastPeerReport) >= 2*s.node.timing.WatchFor { // so that two members do not retrigger each other forever
+	// Act on such reports only occasionally, or two members would keep restarting each other's measurements.
+	if len(reportedLeader) > 0 && time.Since(l.lastPeerReport) >= 2*s.node.timing.WatchFor {
 		l.lastPeerReport = time.Now()
 		signal(l.maybeSlow)
 	}

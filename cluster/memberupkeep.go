@@ -40,7 +40,7 @@ func (n *Node) reconcileMembers(ctx context.Context, term uint64) {
 	}
 }
 
-// reconcileMembersOnce runs one pass. committed is a recent commit index: a responding member whose log reaches it has caught up.
+// reconcileMembersOnce runs one pass of reconcileMembers. A responding non-voter counts as caught up once its log reaches the index committed.
 func (n *Node) reconcileMembersOnce(ctx context.Context, term, committed uint64) {
 	responding := n.responding(term)
 	for _, server := range n.servers() {
@@ -58,7 +58,7 @@ func (n *Node) reconcileMembersOnce(ctx context.Context, term, committed uint64)
 		case address != "" && address != member.Address && member.Incarnation != "":
 			member.Address = address
 			err = n.recordMember(ctx, id, member)
-		case server.Address == raftAddress(id, "") && member.Incarnation != "": // for a voter, AddNonvoter only updates the address
+		case server.Address == raftAddress(id, "") && member.Incarnation != "": // the Raft address lacks the data directory ID; AddNonvoter never demotes
 			err = n.awaitReconfiguration(ctx, n.raft().AddNonvoter(server.ID, raftAddress(id, member.Incarnation), anyIndex, enqueueTimeout))
 		}
 		if err != nil && ctx.Err() == nil {

@@ -31,8 +31,8 @@ type Node struct {
 	machine   *fsm.Machine
 	transport *raftnet.Transport
 	stores    *raftstore.Stores
-	log       *raftstore.BackgroundLog // the middle layer of stores.Log: can write entries in the background
-	disk      *timedLog                // the layer below log: measures the latency of each write
+	log       *raftstore.BackgroundLog // the same store as stores.Log; wraps disk, and can write entries in the background
+	disk      *timedLog                // wraps the underlying log store, and measures the latency of each write
 	watchdog  *raftstore.Watchdog
 
 	leaders          *leaderview.Publisher // the leader that this node currently knows
@@ -48,17 +48,17 @@ type Node struct {
 	stateHashes      stateHashes
 	bootstrapRecord  bootstrapRecord
 	addresses        *addresses
-	peers            *peers // decides which peers to work with; set by resume
+	peers            *peers // decides which peers this node trusts, and whether it may serve clients; set by Node.resume
 	prober           *prober
 	port             io.Closer     // the peer port; nil if the caller of Open supplies the connections
 	memberChangeLock chan struct{} // a mutex (capacity 1) that the leader holds while it changes the members
 
 	rejectedJoins        *quietlog.Refusals // rate-limited log of rejected join requests
 	reconfiguration      reconfiguration
-	joinAddressesStored  bool          // Config.Join is in the stable store; accessed only during startup, so it needs no lock
-	joinAddressesDropped bool          // Config.Join had addresses that an earlier join attempt did not use, and they are ignored
+	joinAddressesStored  bool          // requestJoin has persisted Config.Join; used only during startup, so it needs no lock
+	joinAddressesDropped bool          // loadJoinAddresses dropped addresses from Config.Join that requestJoin had not persisted
 	lastAdmissionIndex   uint64        // the highest admissionIndex that this leader has sent to a joining node; guarded by memberChangeLock
-	admissionIndex       atomic.Uint64 // the log index that this node must reach before it may stand for election, or 0
+	admissionIndex       atomic.Uint64 // after a join, the log index that this node must reach before it may stand for election; otherwise 0
 
 	transferring atomic.Bool // a leadership transfer is in progress
 
@@ -66,8 +66,8 @@ type Node struct {
 	membersAtStart datadir.Members
 	appliedAtStart lineage.Point
 
-	directoryIDRejected atomic.Bool // a member has rejected this node's data directory ID; makes watchMembership run a check
-	recordRejectionOnce sync.Once   // several members may reject this node at once; recordRejectingMember records the first
+	directoryIDRejected atomic.Bool // set when a member rejects this node's data directory ID, so that watchMembership checks for a removal
+	recordRejectionOnce sync.Once   // makes recordRejectingMember record only the first member that rejects this node
 
 	// ctx is canceled when the node stops. tasks tracks the goroutines that exit with it.
 	ctx   context.Context
@@ -100,7 +100,7 @@ func (n *Node) History() *fsm.History { return n.machine.History() }
 // isRecordedMember reports whether this node's state machine lists this node, with its current data directory, as a member.
 func (n *Node) isRecordedMember() bool {
 	incarnation, recorded := n.machine.Incarnation(n.config.ID)
-	return recorded && incarnation == n.config.Incarnation // early log entries may name a former member with the same ID
+	return recorded && incarnation == n.config.Incarnation // the node ID is not enough: old log entries may name a former member with that ID
 }
 
 // servers returns the members in Raft's latest configuration, committed or not, or nil before Raft has started.

@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	// ErrSound says that a data directory is healthy, and needs no repair.
+	// ErrSound says that a data directory is sound (undamaged), and so needs no repair.
 	ErrSound = datadir.ErrSound
 	// ErrDiffers says that this node's state is corrupt: a majority of the members has another state at the same log index. The cause is
 	// faulty memory, a faulty disk or a bug, and none of this node's responses can be trusted.
@@ -23,12 +23,11 @@ var (
 	ErrNoCluster = datadir.ErrNoCluster
 )
 
-// Inspect returns an error if node id could not start with the existing data directory dir. It reads the same files as a starting node, and
-// changes nothing. If a process uses the directory, inUse is true, and the snapshots and log are not checked.
+// Inspect checks that node id could start with the existing data directory dir. It reads the same files as a starting node, and changes nothing. If a process
+// is using the directory, inUse is true, and the snapshots and log are not checked.
 func Inspect(dir, id string) (inUse bool, err error) { return datadir.Inspect(dir, id) }
 
-// InUse reports whether a process has locked a data directory. It briefly takes the lock itself, which a starting node tolerates by
-// retrying.
+// InUse reports whether a process has locked a data directory. It briefly takes the lock itself, which is harmless because a starting node retries.
 func InUse(dir string) (bool, error) { return datadir.InUse(dir) }
 
 // IncarnationOf returns the incarnation (the random ID) of a data directory that contains data.
@@ -54,8 +53,8 @@ func checkIsBootstrapMember(id string, initial map[string]string) error {
 	return nil
 }
 
-// Salvage returns the state in a stopped node's data directory: its latest snapshot plus all later log entries, of which the last may be
-// uncommitted. Salvage changes nothing in the directory that the node needs. Errors name the file that is corrupt or missing.
+// Salvage returns the state in a stopped node's data directory: its latest snapshot plus all later log entries. The newest of those entries may be uncommitted.
+// Salvage leaves everything that the node needs unchanged. Errors name the file that is corrupt or missing.
 func Salvage(dir string, logger hclog.Logger) (*fsm.State, error) {
 	data, err := datadir.Salvage(dir, logger)
 	return data.State, err
@@ -63,9 +62,9 @@ func Salvage(dir string, logger hclog.Logger) (*fsm.State, error) {
 
 type repair = datadir.Repair
 
-// Repair is the repair of a stopped node's data directory, which this process has locked. BeginRepair diagnoses the directory, and Empty
-// moves its contents aside, so that the node rejoins as a new member at its next start. Empty is safe only after the cluster has removed the
-// node, because the node forgets votes and log acknowledgements on which the other members may rely.
+// Repair is a repair in progress, and holds the lock on a stopped node's data directory. BeginRepair diagnoses the directory, and Empty moves its contents
+// aside, so that the node rejoins as a new member at its next start. Empty is safe only after the cluster has removed the node, because the node forgets votes
+// and log acknowledgements on which the other members may rely.
 type Repair struct{ *repair }
 
 // BeginRepair locks and diagnoses the existing data directory of node id. It changes no more than starting the node would. It returns
@@ -78,8 +77,8 @@ func BeginRepair(dir, id string, logger hclog.Logger) (*Repair, error) {
 	return &Repair{r}, nil
 }
 
-// BelongsTo returns nil if the directory belongs to the cluster with these members: both must have the same data directory ID on record for
-// at least one member. Matching node IDs prove nothing, because many clusters have an n1. Errors: ErrOtherCluster, ErrNoCluster.
+// BelongsTo returns nil if the directory belongs to the cluster with these members, which means that at least one member has the data directory ID that the
+// directory records for it. Matching node IDs prove nothing, because many clusters have an n1. It fails with ErrOtherCluster or ErrNoCluster.
 func (r *Repair) BelongsTo(members []MemberStatus) error {
 	return r.repair.BelongsTo(incarnations(members))
 }
@@ -87,7 +86,7 @@ func (r *Repair) BelongsTo(members []MemberStatus) error {
 // Empty moves the directory's contents to a new subdirectory, and returns its path ("" if there was nothing to move). The cluster must
 // already have removed the node. After an error, start over with BeginRepair.
 //
-// At its next start the node joins through the addresses in join, and stays a non-voter if nonvoter is set. members is stored for BelongsTo.
+// At its next start the node joins through the addresses in join, and stays a non-voter if nonvoter is set. members is saved for later BelongsTo calls.
 func (r *Repair) Empty(join []string, nonvoter bool, members []MemberStatus, now time.Time) (movedTo string, err error) {
 	return r.repair.Empty(join, nonvoter, incarnations(members), now)
 }

@@ -24,11 +24,10 @@ type prober struct {
 	otherClusterSeen map[string]time.Time // by address: when watchFormerAddresses last found another cluster there
 }
 
-// contactInterval is how often contactMembers runs a round.
 const contactInterval = time.Second
 
-// probeTimeout is how long a probe waits before it treats the host as down, which may allow this node to bootstrap a cluster or take over
-// that host's role. A shorter timeout would mistake a busy host for a lost one. It equals the peer port's handshake timeout.
+// probeTimeout is how long a probe waits before it treats a host as down. That verdict may let this node bootstrap a cluster or take over the host's role, so
+// the timeout must be long enough for a host that is merely busy. It equals the peer port's handshake timeout.
 const probeTimeout = 5 * time.Second
 
 // contactMembers periodically probes members and exchanges peer addresses with them, until ctx is done. It contacts all members while this
@@ -58,8 +57,8 @@ func (p *prober) contactMembers(ctx context.Context) {
 	}
 }
 
-// hasUnresponsiveMember reports whether this node is the leader and a member does not respond. That member may have moved to an address
-// that only other members know.
+// hasUnresponsiveMember reports whether this node is the leader and a member does not respond. That member may have moved to an address that only other members
+// know, so contactMembers then asks all of them.
 func (p *prober) hasUnresponsiveMember() bool {
 	n := p.node
 	term := n.lifecycle.load().term
@@ -87,8 +86,8 @@ func (p *prober) contactMember(ctx context.Context, id string) {
 	}
 }
 
-// verifyProcess rejects a connecting process if another process with the same data directory ID runs at the member's known address: the
-// caller is then a clone. If the check outlasts the caller's handshake timeout, its result applies to the caller's next connection.
+// verifyProcess rejects a connecting process if its log conflicts with this node's, or if it is a clone: another process with the same data directory ID runs
+// at the known address of member id. If the check outlasts the caller's handshake timeout, its result applies to the caller's next connection.
 func (p *prober) verifyProcess(id string, caller peerport.Introduction) error {
 	n, ctx := p.node, p.node.ctx
 	if caller.Process != "" && n.raft() != nil && n.peers.LastContact(id).Process != caller.Process {
@@ -115,9 +114,11 @@ func (p *prober) probe(ctx context.Context, id, incarnation string, addresses []
 	resp, address := p.locate(ctx, id, incarnation, addresses, req)
 	if address == "" {
 		if n.inConfiguration(id) {
-			n.peers.stopIfReplacedBy(resp) // checks only the member's most likely address, because a test restore may be using an older one
+			// resp is from addresses[0], the member's most likely address. The older addresses are not checked, because a test restore may be using one.
+			n.peers.stopIfReplacedBy(resp)
 		}
-		if untrusted := resp.untrusted; untrusted != nil && untrusted.Incarnation == incarnation { // ignore a revoked member's response, but ask it to probe this node
+		// If the member's certificate is revoked, its response cannot be trusted. Ask it to probe this node and compare the logs itself.
+		if untrusted := resp.untrusted; untrusted != nil && untrusted.Incarnation == incarnation {
 			req.purposeFlags = purposeReportConflict.flags()
 			p.locate(ctx, id, incarnation, addresses[:1], req)
 		}
@@ -148,7 +149,8 @@ func (p *prober) locate(ctx context.Context, id, incarnation string, addresses [
 		}
 		if address == addresses[0] {
 			otherNodeResp = resp
-			if resp.generation().Succeeds(p.node.peers.generation()) { // this cluster was replaced: do not wait for dead addresses
+			// If the responder's cluster has replaced this node's cluster, the other addresses may be dead, so wait for them only briefly.
+			if resp.generation().Succeeds(p.node.peers.generation()) {
 				time.AfterFunc(TimingOf(p.node.config.ElectionTimeout).Call, cancel)
 			}
 		}
@@ -203,8 +205,9 @@ func (p *prober) handleProbe(ctx context.Context, req query) {
 	}
 }
 
-// probeSender probes the sender of req, which need not be a known member. If that sender made this node suspend serving, contactMembers repeats
-// the probe to renew the suspension. That is needed because the sender's cluster keeps serving clients, but stops probing once it has removed this node.
+// probeSender probes the sender of req, which need not be a known member. If req made this node suspend serving, contactMembers keeps calling probeSender to
+// renew the suspension, which expires after some seconds. This node cannot rely on further probes from the sender: the sender's cluster stops probing once it
+// has removed this node, but keeps serving clients.
 func (p *prober) probeSender(ctx context.Context, req query) {
 	n := p.node
 	addresses := distinct(append(n.addresses.resolve(req.ID), req.Address)...)

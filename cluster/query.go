@@ -21,7 +21,6 @@ import (
 // A query is a join request, membership check or probe: one request and response on a dedicated connection. Unlike an RPC, it does not
 // require membership, only a certificate from the peer CA that names the sender's ID.
 
-// queryPurpose is the type of a query.
 type queryPurpose int
 
 const (
@@ -32,7 +31,7 @@ const (
 	purposeReportConflict                      // to report a log conflict, which the receiver should verify with a probe of its own
 )
 
-// purposeFlags encodes a queryPurpose on the wire; all false means a join. Versions up to v0.3.1 ignore Probe and CallBack, and up to v0.3.0 also Unbound.
+// purposeFlags encodes a queryPurpose on the wire. No flag set means a join. v0.3.1 and earlier ignore Probe and CallBack; v0.3.0 and earlier, Unbound too.
 type purposeFlags struct {
 	Only     bool `json:"only,omitempty"`     // only check the membership or probe; do not join
 	Unbound  bool `json:"unbound,omitempty"`  // dry run of a join: the sender has not persisted its join addresses yet
@@ -65,7 +64,7 @@ func (f purposeFlags) isJoin() bool {
 
 // query is the request of a join, membership check or probe. Unless stated otherwise, its fields describe the sender.
 type query struct {
-	Version     int    `json:"version"` // helloVersion
+	Version     int    `json:"version"` // must equal helloVersion
 	ID          string `json:"id"`
 	Incarnation string `json:"incarnation"`
 	Address     string `json:"address"` // the sender's peer address
@@ -78,20 +77,19 @@ type query struct {
 	Committed lineage.Point `json:"committed,omitzero"`  // the last entry that the sender knows to be committed
 	Peer      string        `json:"peer,omitempty"`      // in a probe: the ID that the sender expects the receiver to have
 	Directory string        `json:"directory,omitempty"` // in a probe: the data directory ID that the sender expects the receiver to have
-	Led       bool          `json:"led,omitempty"`       // the sender has a leader and may serve; not sent up to v0.4.0
+	Led       bool          `json:"led,omitempty"`       // the sender has a leader, and its cluster has not been replaced; v0.4.0 and earlier omit it
 }
 
 func (q query) introduction() peerport.Introduction {
 	return peerport.Introduction{Cluster: q.Cluster, Incarnation: q.Incarnation, Expects: q.Directory}
 }
 
-// response is the response to a query.
 type response struct {
 	ID          string            `json:"id"`                    // the responder's node ID
 	Incarnation string            `json:"incarnation,omitempty"` // the ID of the responder's data directory
-	Revision    uint64            `json:"revision,omitempty"`    // the responder's current revision; versions up to v0.3.1 need it
+	Revision    uint64            `json:"revision,omitempty"`    // the responder's current revision, which v0.3.1 and earlier use instead of Committed
 	Addresses   map[string]string `json:"addresses,omitempty"`   // after a successful join: the members' peer addresses
-	Admission   uint64            `json:"admission,omitempty"`   // after a join: the log index to reach before campaigning; 0 for a voter; not sent up to v0.3.0
+	Admission   uint64            `json:"admission,omitempty"`   // log index that a joining nonvoter must reach before it may campaign; added after v0.3.0
 	Refusal     string            `json:"refusal,omitempty"`     // the error message, if the query was rejected
 	Code        string            `json:"code,omitempty"`        // the error's key in errorsByCode, if it has one
 
@@ -109,9 +107,9 @@ type response struct {
 	Replaces   []string      `json:"replaces,omitempty"`   // IDs of the clusters that the restore or recovery replaced
 	Started    int64         `json:"started,omitempty"`    // start time of a restored or recovered single-node cluster, in Unix microseconds
 	ReplacedBy string        `json:"replacedBy,omitempty"` // ID of the cluster that has replaced the responder's, if any
-	Reverted   bool          `json:"reverted,omitempty"`   // the responder has lost log entries that it wrote as leader
+	Reverted   bool          `json:"reverted,omitempty"`   // the responder has lost log entries that it wrote as leader, as after a VM snapshot revert
 	Suspends   bool          `json:"suspends,omitempty"`   // the responder bootstrapped alone, and stops serving if another cluster lists it as a member
-	Revoked    string        `json:"revoked,omitempty"`    // set if the responder considers the sender's certificate revoked: the reason
+	Revoked    string        `json:"revoked,omitempty"`    // why the responder considers the sender's certificate revoked; empty if it does not
 
 	// untrusted has the actual response if the responder's certificate is revoked. All other fields are then empty, as if it had not responded.
 	untrusted *response
@@ -137,7 +135,7 @@ func (n *Node) newQuery(purpose queryPurpose) query {
 	}
 }
 
-// sendQuery sends req to the node at address. The response identifies that node even if the error is a rejection.
+// sendQuery sends req to the node at address. If that node rejects the query, sendQuery returns an error, but the response still describes the node.
 func (n *Node) sendQuery(ctx context.Context, address string, req query) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.overridable("joinTimeout", queryTimeout, queryTimeout/10))
 	defer cancel()
@@ -172,7 +170,7 @@ func (q query) send(ctx context.Context, dial func(context.Context, string) (net
 		return response{untrusted: new(resp)}, err
 	}
 	if resp.Process == "" && strings.Contains(resp.Refusal, "not applied") {
-		resp.Code = "" // versions up to v0.3.1 wrongly set a code when they merely failed to reach the leader
+		resp.Code = "" // ignore the code: v0.3.1 and earlier (which send no Process) set one even if they only failed to reach the leader
 	}
 	if resp.Refusal != "" {
 		return resp, rejectionError{resp.ID + " says: " + resp.Refusal, errorsByCode[resp.Code]}
@@ -198,13 +196,13 @@ func (n *Node) acceptQueries() {
 			return
 		}
 		slots := validSlots
-		if n.config.checkNotRevoked(conn) != nil { // a separate concurrency limit, so that revoked nodes cannot crowd out valid ones
+		if n.config.checkNotRevoked(conn) != nil { // revoked nodes have their own concurrency limit, so that they cannot crowd out valid ones
 			slots = revokedSlots
 		}
 		select {
 		case slots <- struct{}{}:
 		default:
-			_ = conn.Close() // the sender retries
+			_ = conn.Close() // too many queries in progress: drop this one, and let the sender retry
 			continue
 		}
 		n.tasks.Go(func() {
@@ -279,7 +277,7 @@ func (n *Node) handleQuery(ctx context.Context, conn net.Conn, req query, revoke
 	case n.peers.checkMayServe() != nil:
 		return response{}, n.peers.checkMayServe()
 	case purpose != purposeCheckMembership && !n.isRecordedMember() && n.bootstrapRecord.known()[req.ID] == req.Incarnation:
-		// This node bootstrapped the cluster with the sender as a member, and may need the sender's vote before any leader can handle the join.
+		// Accept the join without a leader: the sender is one of the members that this node bootstrapped with, and the first election may need its vote.
 		return response{Addresses: n.addresses.known()}, nil
 	case purpose == purposeCheckMembership && n.lifecycle.load().phase == restoring:
 		return response{}, fmt.Errorf("a restore is in progress on this node, and node %s has data of the former cluster: %w", req.ID, errFormerClusterData)

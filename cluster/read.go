@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/fsm/seeded"
 )
 
-// Barrier returns once State contains every change that any node acknowledged before the call. Errors: ErrUnavailable, ErrClosed.
+// Barrier returns once n.State() contains every change that any node acknowledged before the call. It can fail with ErrUnavailable or ErrClosed.
 func (n *Node) Barrier(ctx context.Context) error {
 	for {
 		if err := n.peers.checkMayServe(); err != nil {
@@ -74,7 +74,7 @@ func (n *Node) runBarrier() (uint64, error) {
 	return index, n.machine.WaitIndex(ctx, index)
 }
 
-// readIndex returns an index that covers every change acknowledged before the call.
+// readIndex returns a log index at or above that of every change acknowledged before the call.
 func (n *Node) readIndex(ctx context.Context, leader string) (uint64, error) {
 	switch leader {
 	case "":
@@ -97,14 +97,12 @@ func (n *Node) readIndex(ctx context.Context, leader string) (uint64, error) {
 //
 //   - This leader has applied its no-op (OpReady) of term T, so it has applied everything that earlier leaders
 //     acknowledged. Whatever is acknowledged in T has an index at or below the commit index.
-//   - Then it reads the clock, the commit index and the members. It uses the commit index and not the
-//     applied index: a follower may have applied, and returned to clients, an entry that this leader has yet to
-//     apply.
-//   - Then a majority of voters must have responded successfully, in T, to requests sent after that time. So no
-//     majority had left T at that time, and no other leader had acknowledged a change that this leader does not know.
-//     raft.VerifyLeader also counts responses to earlier requests, which proves nothing.
-//   - This node counts itself, so it checks last that it still leads T. Otherwise it would overlook its own vote
-//     for another leader.
+//   - Then it reads the current time (start), the commit index and the voters. The applied index would not do: a follower may have
+//     applied, and returned to clients, an entry that this leader has yet to apply.
+//   - Then a majority of voters must respond successfully, in T, to requests sent after start. So at start no majority had left T, and no
+//     other leader had acknowledged a change that this leader does not know. raft.VerifyLeader cannot prove this, because it also counts
+//     responses to earlier requests.
+//   - Last, this node checks that it still leads T. It counts itself in the majority, which would be wrong if it had voted for another leader.
 func (n *Node) runReadIndexRound() (uint64, error) {
 	term := n.lifecycle.load().term
 	if seeded.ReadBeforeNoop && term == nil && n.isRaftLeader() {
@@ -167,7 +165,7 @@ type coalescer struct {
 // sharedRun is one run of coalescer.work. index and err are valid once done is closed.
 type sharedRun struct {
 	done      chan struct{}
-	callbacks []func(index uint64, err error) // called before done is closed, must not block
+	callbacks []func(index uint64, err error) // called before done is closed; they must not block
 	index     uint64
 	err       error
 }

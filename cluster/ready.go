@@ -35,8 +35,8 @@ func newReadiness(timing Timing, logger hclog.Logger) *readiness {
 	return &readiness{timing: timing, logger: logger, wake: make(chan struct{}, 1), serving: serving, reason: errors.New("starting")}
 }
 
-// Ready returns nil while this node should get clients, and otherwise the reason. A node is not ready once it has had no leader for
-// Timing.ReadyFor, once a read barrier is overdue by that long, or while its disk hangs or is much slower than those of a majority.
+// Ready returns nil while this node should receive client requests, and otherwise the reason why not. A node is not ready if it has had no leader
+// for Timing.ReadyFor, if its periodic read barrier is overdue by that long, or if its disk hangs or is much slower than those of a majority.
 func (n *Node) Ready() error {
 	if err := cmp.Or(n.watchdog.Ready(), n.peers.checkMayServe()); err != nil {
 		return err
@@ -56,7 +56,7 @@ func (n *Node) Ready() error {
 }
 
 // Serving returns a channel that is closed when all watches must be terminated: after Timing.WatchFor without a successful read barrier, or when
-// the node stops. Ready fails sooner, but watches stay open so that they survive a long election.
+// the node stops. This is deliberately later than Ready starts to fail, so that watches survive a long election.
 func (n *Node) Serving() <-chan struct{} {
 	n.readiness.mu.Lock()
 	defer n.readiness.mu.Unlock()
@@ -124,8 +124,8 @@ func (r *readiness) recordFailure(reason error) (expired bool) {
 	return !time.Now().Before(r.readyUntil)
 }
 
-// leaderLost records that this node has no leader, and last had contact with a majority at the given time. It triggers a barrier at once,
-// so that the node becomes ready as soon as there is a new leader.
+// leaderLost makes readiness expire at most Timing.ReadyFor after lastContact, this node's last contact with a majority. It also triggers a read
+// barrier at once, so that the node becomes ready as soon as there is a new leader.
 func (r *readiness) leaderLost(lastContact time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

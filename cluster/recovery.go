@@ -25,8 +25,8 @@ type Recovery struct {
 	// InPlace reuses the node's directory: the old data is moved aside, and the node starts a single-node cluster. If InPlace is false, the
 	// directory must be missing or empty, and the node must be the initial member with the lowest ID.
 	InPlace bool
-	// Force continues even if responses from the old cluster's members show that writes could be lost. If InPlace is false, Force skips all
-	// checks of those members.
+	// Force continues even if responses from the old cluster's members show that writes could be lost. Without InPlace, Force also means that
+	// the old members are not queried at all.
 	Force bool
 	// RevisionBump is added to the recovered revision. If it is 0, the new cluster's first revision is its start time, in Unix microseconds.
 	RevisionBump uint64
@@ -35,13 +35,12 @@ type Recovery struct {
 	// Abandon makes Rejoin discard a restored or recovered cluster, and return the node to the old cluster. If the old cluster still lists
 	// the node as a member, the caller must remove that member before the node can join.
 	Abandon bool
-	// Members optionally lists the old cluster's members, for Abandon. Rejoin then fails if the cluster that it finds is a different one.
+	// Members optionally lists the old cluster's members, so that Abandon cannot join the wrong cluster: one of them must respond with a quorum.
 	Members []MemberStatus
 	// Check makes Rejoin a dry run. If the node is running, the dry run takes peer addresses only from Node, not from the data directory.
 	Check bool
 }
 
-// RecoveryResult says what a Recovery has done.
 type RecoveryResult struct {
 	Objects  int
 	Revision uint64   // lower bound for the new cluster's first revision
@@ -50,7 +49,7 @@ type RecoveryResult struct {
 }
 
 // FromData prepares a new cluster from a surviving node's data directory dir, to replace that node's cluster. With InPlace, it ignores dir
-// and reads Source or the node's own directory. An error wraps ErrRefused if Force would override it.
+// and reads Source or the node's own directory. Errors that Force would override wrap ErrRefused.
 func (r Recovery) FromData(ctx context.Context, dir string, manifest backup.Manifest) (RecoveryResult, error) {
 	if r.InPlace {
 		return r.prepareInPlace(ctx, nil, manifest)
@@ -79,14 +78,14 @@ func (r Recovery) salvage(dir string) (datadir.Contents, error) {
 // checksOldMembersAtStart reports whether a node recovered without InPlace must verify at its first start that the old cluster is not serving.
 func (r Recovery) checksOldMembersAtStart() bool { return len(r.Node.Initial) == 1 && !r.Force }
 
-// FromBackup prepares a new cluster from a backup. The new cluster records which cluster it replaces only if InPlace or Node.Join is set.
-// That record makes old nodes stop when they reach the new cluster. An error wraps ErrRefused if Force would override it.
+// FromBackup prepares a new cluster from a backup. Old nodes stop when they reach the new cluster only if it records that it replaces theirs,
+// which requires InPlace or Node.Join. Errors that Force would override wrap ErrRefused.
 func (r Recovery) FromBackup(ctx context.Context, state *fsm.State, manifest backup.Manifest) (RecoveryResult, error) {
 	if !r.InPlace {
 		var o recoveryOrigin
 		if len(r.Node.Join) > 0 && r.checksOldMembersAtStart() {
 			o = recoveryOrigin{Alone: true, Others: distinct(r.Node.Join...), Replaces: distinct(strings.Split(manifest.Ancestry, ",")...)}
-			if manifest.Ancestry == "" { // a backup of a version up to v0.4.0
+			if manifest.Ancestry == "" { // backups from v0.4.0 and earlier have no Ancestry, so the replaced cluster's ID is uncertain
 				o.Replaces = distinct(manifest.Cluster, trust.Unidentified)
 			}
 		}
@@ -115,9 +114,10 @@ func (r Recovery) prepareNewDirectory(ctx context.Context, state *fsm.State, o r
 	return result, datadir.Restore(r.Node.Dir, o.attachTo(state, result.Revision), result.Revision, manifest)
 }
 
-const unknownClusterWarning = "neither the backup nor the data directory identifies the old cluster, so the old nodes will not stop by themselves. Run `leasehold repair` on each old node before you start it"
+const unknownClusterWarning = "neither the backup nor the data directory identifies the old cluster, so the old nodes will not stop by themselves. Do not start an old node until you have run `leasehold repair` on it"
 
-// prepareInPlace implements Recovery.InPlace. state comes from a backup, or is nil to recover from Source or the node's own data.
+// prepareInPlace checks that the old cluster has stopped and that no writes would be lost, moves the node's data aside, and prepares the
+// directory to start a single-node cluster. state comes from a backup, or is nil to recover from Source or the node's own data.
 func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest backup.Manifest) (result RecoveryResult, err error) {
 	source, node := datadir.Contents{}, r.Node
 	if state == nil && r.Source != "" {
@@ -156,7 +156,7 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 		safetyErr = errors.Join(safetyErr, r.checkSourceLosesNoWrites(source, dir, survey))
 	} else if state == nil {
 		if dir.Prepared {
-			notes = append(notes, "continuing with the data that an earlier recovery or restore has prepared. To use the node's original data instead, pass the data directory's replaced-TIME subdirectory to --from")
+			notes = append(notes, "continuing with the data that an earlier recovery or restore has prepared. To use the node's original data instead, pass --from DATA-DIR/replaced-TIME")
 		}
 		state, o.LogEnd, clusterIDKnown = dir.State, dir.LogEnd, dir.Cluster != ""
 		safetyErr = errors.Join(safetyErr, survey.checkNoWritesLost(r.Node.ID, dir.Contents), datadir.NotDiffering(r.Node.Dir))
@@ -164,8 +164,8 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 		backupAncestry := cmp.Or(manifest.Ancestry, manifest.Cluster)
 		directoryAncestry := distinct(append(trust.Ancestry(replacedClusters...), replacedClusters[0].BackupID)...)
 		directoryAncestry = slices.DeleteFunc(directoryAncestry, func(id string) bool { return id == trust.Unidentified })
-		// If the directory is not from the backup's cluster, or from one related to it by a restore or recovery, its member list says
-		// nothing about where the backup's cluster may still be running.
+		// Set Blind if the directory belongs neither to the backup's cluster nor to one related to it by a restore or recovery. The directory's
+		// member list then says nothing about where the backup's cluster may still be running.
 		o.Blind = o.Blind || !slices.ContainsFunc(strings.Split(backupAncestry, ","), func(id string) bool { return slices.Contains(directoryAncestry, id) })
 		clusterIDKnown = manifest.Ancestry != "" || !o.Blind && dir.Cluster != ""
 		if backupAncestry == "" && dir.Cluster == "" {
@@ -183,7 +183,8 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 	}
 	o.Replaces = trust.Ancestry(replacedClusters...)
 	for _, other := range survey.responses {
-		// Do not list the cluster that a wiped member has bootstrapped as replaced. That member would never notice, and must be suspended instead.
+		// Record each responder's cluster as replaced, unless an old member bootstrapped it after losing its data. Such a member would never
+		// notice that it was replaced, so it must be suspended instead.
 		if highestRevision = max(highestRevision, other.Revision); !o.looksLikeWipedMember(other.response, o.Place) {
 			replacedClusters = append(replacedClusters, trust.Generation{Replaces: []string{other.Cluster}})
 		}
@@ -208,16 +209,16 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 }
 
 // checkSourceLosesNoWrites returns each reason why recovering from the --from directory (source) could lose writes that exist in the node's
-// own directory (dir) or on other nodes. Data of different clusters cannot be compared, so that is an error too. If an earlier recovery
-// prepared dir, the caller must set dir.Cluster and dir.LogEnd to those of the data that it recovered; after a restore, LogEnd is zero.
+// own directory (dir) or on other nodes. It also fails if source and dir may be from different clusters. If dir.Prepared is set, the caller must
+// first set dir.Cluster and dir.LogEnd to those of the data that the earlier recovery used. A zero dir.LogEnd then means that it used a backup.
 func (r Recovery) checkSourceLosesNoWrites(source datadir.Contents, dir *datadir.Replacement, survey memberSurvey) error {
-	clusterIDUncertain := dir.Prepared && slices.Contains(originOf(dir.State).Replaces, trust.Unidentified) // dir.Cluster may be a predecessor's ID
+	clusterIDUncertain := dir.Prepared && slices.Contains(originOf(dir.State).Replaces, trust.Unidentified) // dir.Cluster may then name an older cluster
 	sameCluster, dirIsEmpty := source.Cluster != "" && source.Cluster == dir.Cluster && !clusterIDUncertain, dir.State == nil && dir.Cluster == ""
 	if sameCluster {
 		source.ReplacedBy = cmp.Or(source.ReplacedBy, dir.ReplacedBy)
 		source.Reverted = source.Reverted || dir.Reverted && (dir.State == nil || source.LogEnd.Term <= dir.LogEnd.Term)
 	}
-	ownVoterID := "" // this node's ID, if it could still vote in the source's cluster when started without a recovery
+	ownVoterID := "" // set only if this node, started with its own data, could still vote in the source's cluster
 	if sameCluster && dir.State != nil && !dir.Prepared && !dir.Reverted && datadir.NotDiffering(r.Node.Dir) == nil {
 		ownVoterID = r.Node.ID
 	}
@@ -226,9 +227,9 @@ func (r Recovery) checkSourceLosesNoWrites(source datadir.Contents, dir *datadir
 	case dir.Prepared && dir.LogEnd.Index == 0:
 		ownDataErr = errors.New("this node is already prepared to restore a backup, and that backup may have writes that the --from directory lacks")
 	case dir.Rejoining:
-		ownDataErr = errors.New("a repair has prepared this node to join a cluster, which may have writes that the --from directory lacks")
+		ownDataErr = errors.New("a repair has prepared this node to join a cluster, and that cluster may have writes that the --from directory lacks")
 	case !sameCluster && !dirIsEmpty:
-		ownDataErr = errors.New("this node's own data may belong to another cluster than the data in the --from directory does, so the recovery could lose the writes that this node has")
+		ownDataErr = errors.New("the data in the --from directory may belong to another cluster, so the recovery could lose writes stored on this node")
 	case dirIsEmpty && !r.sharesAddressWith(source):
 		ownDataErr = errors.New("the --from directory may belong to another cluster: none of the member addresses in that directory is in this node's configuration")
 	case source.LogEnd.Before(dir.LogEnd):
@@ -245,7 +246,7 @@ func (r Recovery) sharesAddressWith(data datadir.Contents) bool {
 }
 
 const (
-	// fallbackBump is added to the old cluster's revision if that revision is ahead of the Unix time in microseconds, the usual first revision.
+	// fallbackBump is added to the old cluster's revision if the usual first revision, the Unix time in microseconds, would not be higher.
 	fallbackBump = 1_000_000_000
 	maxRevision  = 1 << 62
 	// maxClockSkew is how far a backup's timestamp may be ahead of the local clock without a warning.
@@ -266,9 +267,10 @@ func (r Recovery) chooseRevision(state *fsm.State, highestRevision uint64, backu
 			addNote("resourceVersions and fencing tokens will decrease, because the former cluster has reached revision %d. To avoid that, repeat the command without --revision-bump", highestRevision)
 		}
 	case result.Revision <= highestRevision:
-		// Prefer the clock whenever it is high enough: a bump puts the revision ahead of the clock, so a later restore may start at a lower revision.
+		// The clock is too low, so add a fixed amount to the old revision. This is only a fallback: it puts the revision ahead of the clock,
+		// so a later restore that uses the clock could start at a lower revision.
 		result.Revision = highestRevision + fallbackBump
-		addNote("revision %d is ahead of this host's clock. A new cluster's first revision is normally the Unix time in microseconds. This one starts %d above the old revision instead; check the clock", highestRevision, fallbackBump)
+		addNote("revision %d is ahead of this host's clock (Unix time in microseconds): check the clock. The new cluster starts at that revision plus %d, instead of at the current time", highestRevision, fallbackBump)
 	case backupTime.Sub(now) > maxClockSkew:
 		addNote("the backup was saved at %s, which is in the future: check this host's clock before you start the node, or fencing tokens may decrease", backupTime.Format(time.RFC3339))
 	}
@@ -276,8 +278,9 @@ func (r Recovery) chooseRevision(state *fsm.State, highestRevision uint64, backu
 }
 
 // Rejoin moves a node's data aside, and prepares the node to join the restored or recovered cluster that has replaced its own. The directory
-// may be corrupt or, with dataLost, empty. The error wraps ErrRefused if no such cluster has a quorum and would accept the node. It also wraps
-// ErrSound if the caller must not fall back to a Repair: the node's cluster was replaced, is itself the replacement, or cannot be abandoned.
+// may be corrupt or, with dataLost, empty. The error wraps ErrRefused unless such a cluster has a quorum and would accept the node.
+// The error also wraps ErrSound ("needs no repair") if the caller must not fall back to a Repair. That is the case if the node's cluster
+// was replaced, if it is itself the replacement, or if Abandon is set and the cluster cannot be abandoned.
 func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (movedTo string, err error) {
 	if dataLost && !r.Check {
 		if err := durable.MkdirAll(r.Node.Dir, 0o700); err != nil {
@@ -317,7 +320,7 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (movedTo string, er
 		}
 		rejoin.Join, rejoin.Members[other.ID] = append(rejoin.Join, other.address), other.Incarnation
 	}
-	if err != nil { // fail even if another member, whose revocation list is outdated, would accept the node
+	if err != nil { // one member considers this node revoked: fail even if others, with outdated revocation lists, would accept it
 		return "", err
 	}
 	if len(rejoin.Join) == 0 {
@@ -329,7 +332,7 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (movedTo string, er
 		sentinel := ErrRefused
 		if dir.State != nil && dir.ReplacedBy != "" {
 			sentinel = errors.Join(ErrRefused, ErrSound)
-			err = fmt.Errorf("%w. Starting the node does not help, because cluster %s has replaced the node's cluster. Wait until the new cluster is ready, or give its peer address with --join. "+
+			err = fmt.Errorf("%w. Starting the node does not help, because cluster %s has replaced the node's cluster. Retry when the new cluster is ready, or give its peer address with --join. "+
 				"If the new cluster already has another node named %s, disable this host and wipe it", err, dir.ReplacedBy, r.Node.ID)
 		}
 		return "", rejectionError{errors.Join(append(survey.unverifiedErrs, err)...).Error(), sentinel}
@@ -344,8 +347,8 @@ func generationIn(data datadir.Contents) trust.Generation {
 	return generationOf(data.Cluster, data.State)
 }
 
-// formerAddressIn returns the peer address of node id according to data. If data belongs to a recovered cluster with one node, the result is
-// the address from before that recovery, so that a repeated test recovery is not mistaken for a real one.
+// formerAddressIn returns the peer address of node id according to data. For a recovered single-node cluster, it returns the address from before
+// that recovery. A recovery counts as real if the node starts at its former address, so a repeated test recovery would otherwise look real.
 func formerAddressIn(data datadir.Contents, id string) string {
 	if previousOrigin := originOf(data.State); previousOrigin.Alone && len(data.Servers) <= 1 {
 		return previousOrigin.Place

@@ -11,8 +11,8 @@ import (
 )
 
 // detectRelocation checks whether the node starts at a new address, and if so, whether its data directory was moved there or copied from a
-// node that still runs. A copy, or a node that moved together with other members, drops the stored peer addresses so that it cannot disturb
-// the original cluster. The result is persisted.
+// node that still runs. If the node is a copy, or moved together with other members, it drops the stored peer addresses so that it cannot
+// disturb the original cluster. The decision is saved in the stable store.
 func (a *addresses) detectRelocation(ctx context.Context, hasData bool) error {
 	n := a.node.Load()
 	start := placement.Start{ID: n.config.ID, Advertise: n.config.Advertise, HasData: hasData, Given: a.initial, Stored: a.stored}
@@ -20,10 +20,10 @@ func (a *addresses) detectRelocation(ctx context.Context, hasData bool) error {
 		return err
 	}
 	var originalAddress string
-	if start.NeedsProbe() { // can delay the startup by probeTimeout, if the former address drops packets or leads back to this node
+	if start.NeedsProbe() { // the probe can delay startup by probeTimeout, if the former address drops packets or leads back to this node
 		n.logger.Info("the node has a new address: checking that no other instance of it runs at the former address", "former", start.Former())
 		_, originalAddress = n.prober.locate(ctx, n.config.ID, n.config.Incarnation, []string{start.Former()}, n.newQuery(purposeProbe))
-		if err := ctx.Err(); err != nil { // an interrupted probe proves nothing
+		if err := ctx.Err(); err != nil { // a canceled probe does not show that the former address is unused, so decide nothing
 			return err
 		}
 	}

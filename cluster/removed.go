@@ -13,7 +13,7 @@ import (
 const (
 	// removalCheckInterval is how often a node checks whether it may have been removed.
 	removalCheckInterval = 500 * time.Millisecond
-	// leaderlessTimeout is how long a node without a leader waits before it asks the other members whether it was removed, and between such checks.
+	// leaderlessTimeout is how long a node without a leader waits before it asks the other members whether it was removed, and before it asks again.
 	leaderlessTimeout = 3 * time.Second
 )
 
@@ -25,13 +25,13 @@ func (n *Node) Removed() <-chan struct{} { return n.lifecycle.removed }
 // with another data directory has taken this node's ID.
 func (n *Node) RemovedBy() error { return n.lifecycle.load().removalReason }
 
-// watchMembership asks the other members whether this node is still a member, whenever it may have been removed: it is missing from Raft's
-// latest configuration, a member has rejected its data directory, or it has had no leader for leaderlessTimeout. It runs until ctx is done. A node
-// that was partitioned during its removal has no other way to find out.
+// watchMembership runs until ctx is done, and asks the other members whether this node was removed: a node that was partitioned during its removal
+// has no other way to find out. It asks if this node is missing from Raft's latest configuration, if a member has rejected this node's data
+// directory ID, or if this node has had no leader for leaderlessTimeout.
 func (n *Node) watchMembership(ctx context.Context) {
 	ticker := time.NewTicker(n.overridable("removalEvery", removalCheckInterval, removalCheckInterval/4))
 	defer ticker.Stop()
-	waitingSince := time.Now() // when a leader was last known, or the members were last asked
+	waitingSince := time.Now() // start of the wait for leaderlessTimeout; reset while there is a leader, and after each membership check
 	timeout := n.overridable("removalAfter", leaderlessTimeout, leaderlessTimeout/10)
 	warned := false
 	for {
@@ -50,7 +50,7 @@ func (n *Node) watchMembership(ctx context.Context) {
 		err := n.askWhetherMember(ctx)
 		switch {
 		case err == nil:
-		case errors.Is(err, errFormerClusterData): // do not exit: a majority of this node's cluster may come back
+		case errors.Is(err, errFormerClusterData): // not a removal: keep running, because a majority of this node's cluster may come back
 			if !warned {
 				n.logger.Warn("another member is starting a new cluster from restored data", "reason", err)
 			}
@@ -70,8 +70,8 @@ func (n *Node) leaderless() bool {
 	return current.Leader == "" || n.admissionIndex.Load() != 0
 }
 
-// askWhetherMember asks the other members whether this node still belongs to the cluster. It returns ErrNotMember or ErrWiped only if a
-// quorum confirms the error. Without a verdict, it returns errFormerClusterData if a member is starting from restored data. Otherwise it returns nil.
+// askWhetherMember asks the other members whether this node still belongs to the cluster. It returns nil if so, and ErrNotMember or ErrWiped if a
+// quorum confirms that it does not. If no member can tell, it returns nil too, or errFormerClusterData if a member is starting from restored data.
 func (n *Node) askWhetherMember(ctx context.Context) error {
 	if n.config.JoinDial == nil {
 		return nil
@@ -114,7 +114,7 @@ func (n *Node) trustsMembershipResponse(resp response, applied uint64) bool {
 			n.peers.Obstacle.Set(fmt.Errorf("cannot connect to %s: %w", resp.ID, trust.ErrOtherCluster))
 		}
 		return false
-	case resp.Process == "": // versions up to v0.3.1 do not report their committed log
+	case resp.Process == "": // v0.3.1 and earlier send neither Process nor Committed, so compare revisions instead
 		return resp.Revision >= n.State().Revision()
 	}
 	return !n.peers.compareCommittedLogs(resp) && resp.Committed.Index >= max(applied, n.admissionIndex.Load())

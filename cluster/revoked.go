@@ -5,8 +5,8 @@ import (
 	"net"
 )
 
-// The peer port rejects a revoked certificate for Raft and RPCs, but still responds to probes and membership checks, without acting on them. A host
-// is revoked when it is replaced, and must still be able to learn that it was removed or that its cluster was replaced (docs/decisions, number 28).
+// A node with a revoked certificate cannot use Raft or RPCs. Its probes and membership checks still get a response, but have no effect. This lets a
+// host that was replaced, and therefore revoked, learn that it was removed or that its cluster was replaced (docs/decisions, number 28).
 
 // JoinAttempt is a join that the cluster has accepted, or that this node has rejected because the certificate is revoked.
 type JoinAttempt struct {

@@ -10,8 +10,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/raftnet"
 )
 
-// This file has the longer parts of the deliberate bugs that package fsm/seeded can enable to test the chaos harness. A production binary
-// never calls them.
+// This file has helpers for the deliberate bugs that package fsm/seeded can enable to test the chaos harness. A production binary never calls them.
 
 // readIndexViaVerifyLeader is a deliberate bug: it confirms leadership for a read with raft.VerifyLeader, which also counts outdated responses.
 func (n *Node) readIndexViaVerifyLeader(ctx context.Context, index uint64) (uint64, error) {
@@ -29,7 +28,7 @@ func (n *Node) isRaftLeader() bool {
 	return r != nil && r.State() == raft.Leader
 }
 
-// awaitRaftApplied returns once Raft has queued the entries up to index for the state machine, which may not have applied them yet.
+// awaitRaftApplied is a deliberate bug: it waits only until Raft has queued the entries up to index, not until the state machine has applied them.
 func (n *Node) awaitRaftApplied(ctx context.Context, index uint64) error {
 	for n.raft().AppliedIndex() < index {
 		select {

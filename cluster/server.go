@@ -68,7 +68,7 @@ func (s *server) Answer(peer string, kind byte, payload []byte, reply rpc.Reply)
 	}
 }
 
-// handleTransfer transfers this node's leadership. The timeout allows for the five election timeouts that a transfer takes at most on a healthy disk.
+// handleTransfer transfers this node's leadership. With a healthy disk, a transfer takes at most five election timeouts, so the limit is six.
 func (s *server) handleTransfer(payload []byte, reply rpc.Reply) {
 	ctx, cancel := context.WithTimeout(s.node.ctx, 6*s.node.config.ElectionTimeout)
 	defer cancel()
@@ -89,7 +89,7 @@ func (s *server) handleHash(payload []byte, reply rpc.Reply) {
 	reply.Reject("this node has no state hash for that index")
 }
 
-// handleMember handles a memberRequest that another node has forwarded.
+// handleMember handles a request to list or change the members, which another node has forwarded to this node as the leader.
 func (s *server) handleMember(payload []byte, reply rpc.Reply) {
 	ctx, cancel := context.WithTimeout(s.node.ctx, s.node.overridable("memberTimeout", memberTimeout, memberTimeout/10))
 	defer cancel()

@@ -17,12 +17,12 @@ import (
 
 // Simulation has the hooks through which a simulator controls a node. Each field may be nil, and in production all are.
 type Simulation struct {
-	// Vary returns the value to use instead of the named internal constant, between least and 2*value. It must always return the same
-	// result for the same name. The names may change with each version.
+	// Vary may override an internal constant, given its name and normal value. The result must be between least and 2*value, and always
+	// the same for the same name. The names may change with each version.
 	Vary func(name string, value, least int64) int64
 	// Wrap may wrap the state machine and the stores that Raft uses, just before Raft starts.
 	Wrap func(*fsm.Machine, *RaftParts)
-	// StoreCall is called before each operation on the underlying log or stable store, below all wrappers. done is called after the operation.
+	// StoreCall is called before each operation on the underlying log or stable store, below all wrappers. Its result is called after the operation.
 	StoreCall func(operation string) (done func())
 	// SyncSegment replaces the system call that makes an append to the log durable.
 	SyncSegment func(*os.File) error
@@ -42,7 +42,7 @@ func (s Simulation) Open(config Config, port net.Listener) (*Node, error) {
 	return openOnPort(context.Background(), Directory{Config: config, Port: port}, func() error { return nil })
 }
 
-// SaveSession simulates a VM snapshot with memory: it copies a node's pending writes and their sequence numbers. revert restores that copy.
+// SaveSession saves a node's pending writes and their sequence numbers, as a VM snapshot that includes memory would. revert restores them.
 func (Simulation) SaveSession(n *Node) (revert func()) { return n.proposer.Save() }
 
 // EndSession makes a leader close the session of node id. A session numbers a node's commands, so that retries are applied only once.
@@ -62,7 +62,7 @@ type RaftParts struct {
 	Snapshots raft.SnapshotStore
 }
 
-// TryStores opens the stores in dir as a starting node would, and closes them. A store calls exit on an error that would terminate a node.
+// TryStores opens the stores in dir as a starting node would, and closes them. On an error that would terminate a node, a store calls exit instead.
 func (s Simulation) TryStores(dir string, exit func(error)) error {
 	stores, err := s.storeOptions().Open(dir, nil, exit, hclog.NewNullLogger())
 	if err != nil {
@@ -75,7 +75,7 @@ func (s Simulation) storeOptions() raftstore.Options {
 	return raftstore.Options{Vary: s.Vary, SyncSegment: s.SyncSegment}
 }
 
-// withStoreCall returns a hook for store operations that calls watch and then, if set, Simulation.StoreCall.
+// withStoreCall combines two hooks for store operations: watch and, if set, Simulation.StoreCall. Each returns a callback for the operation's end.
 func (s Simulation) withStoreCall(watch func(operation string) (done func())) func(string) func() {
 	if s.StoreCall == nil {
 		return watch

@@ -99,7 +99,7 @@ func (n *Node) slowCommitTime() time.Duration {
 	return 0
 }
 
-// avoidSlowDisk makes this node unready and transfers its leadership while its disk is slow and a majority has faster disks, until ctx is done.
+// avoidSlowDisk runs until ctx is done. While this node's disk is slow and a majority has faster disks, it keeps the node unready and gives up leadership.
 func (n *Node) avoidSlowDisk(ctx context.Context) {
 	var lastTransfer time.Time
 	for {
@@ -129,8 +129,8 @@ func (n *Node) avoidSlowDisk(ctx context.Context) {
 	}
 }
 
-// fasterMajority returns the other ready voters whose mean fsync latency is within limit, or nil if they are not a majority. Without such a
-// majority, commits and elections depend on a slow disk anyway, and an election might never finish.
+// fasterMajority returns the other ready voters whose mean fsync latency is within limit, or nil if they are not a majority. Without such a majority,
+// giving up leadership would not help: commits and elections would still depend on a slow disk, and an election might never finish.
 func (n *Node) fasterMajority(ctx context.Context, limit time.Duration) (fasterVoters []raft.ServerID) {
 	ctx, cancel := context.WithTimeout(ctx, n.timing.Call)
 	defer cancel()
@@ -157,8 +157,8 @@ func (n *Node) transferToFaster(ctx context.Context, fasterVoters []raft.ServerI
 	return false
 }
 
-// muteWhileHung is called when a disk operation starts or stops hanging, and suppresses this node's Raft traffic meanwhile. If this node is
-// the leader and the followers that have its whole log are a majority, it asks one of them to take over, which saves an election timeout.
+// muteWhileHung is called when a disk operation starts or stops hanging. It suppresses this node's Raft traffic during the hang. A leader also asks
+// a follower to take over, which saves an election timeout, but only if the followers that have the leader's whole log are a majority.
 func (n *Node) muteWhileHung(hangs bool) {
 	n.transport.Mute(hangs)
 	if !hangs || !n.isLeaderWithPeers() {

@@ -30,22 +30,22 @@ type Status struct {
 	Oldest        uint64        `json:"oldestRevision"` // the oldest revision that a watch or list can use
 	HashIndex     uint64        `json:"hashIndex"`      // applied index for which Hash was computed
 	Hash          string        `json:"hash"`
-	AgreedIndex   uint64        `json:"agreedIndex"` // last index at which a majority had this node's state hash; 0 if none since startup
+	AgreedIndex   uint64        `json:"agreedIndex"` // last index at which this node's state hash matched a majority's; 0 if none since startup
 	LastContact   time.Duration `json:"lastContact"` // time since the last contact with the leader; 0 on the leader
 	Ready         bool          `json:"ready"`
 	NotReady      string        `json:"notReady,omitempty"` // why Ready is false
-	Level         uint64        `json:"level"`              // the cluster's feature level
+	Level         uint64        `json:"level"`              // the cluster's feature level, which determines the commands that members may use
 	NewestLevel   uint64        `json:"newestLevel"`        // the highest feature level that this node supports
 	Members       []Member      `json:"members"`
 
 	// Versions up to v0.4.0 do not report the fields below.
 	Cluster    string   `json:"cluster,omitempty"`    // the cluster ID, "" until this node knows it
-	LogEnd     LogEnd   `json:"logEnd,omitzero"`      // the last log entry, or the last applied entry if Reverted is set; zero without a log
+	LogEnd     LogEnd   `json:"logEnd,omitzero"`      // the last log entry (zero if there is none), or the last applied entry if Reverted is set
 	Conflicts  []string `json:"conflicts,omitempty"`  // members whose committed log conflicts with this node's
 	ReplacedBy string   `json:"replacedBy,omitempty"` // ID of the cluster that has replaced this node's
-	Reverted   bool     `json:"reverted,omitempty"`   // this node has lost entries that it wrote as leader, and does not vote until it catches up
+	Reverted   bool     `json:"reverted,omitempty"`   // this node lost entries that it wrote as leader (as in a VM rollback); it does not vote until caught up
 
-	// FormerServing lists the peer addresses from before a recovery or restore at which another cluster was recently found serving.
+	// FormerServing lists old members' peer addresses (from before a recovery or restore) at which another cluster was recently found serving.
 	// Versions up to v0.5.0 do not report it.
 	FormerServing []string `json:"formerServing,omitempty"`
 }
@@ -66,8 +66,8 @@ type Member struct {
 // maxHashedObjects is the number of objects up to which Status computes the state hash on demand.
 const maxHashedObjects = 50_000
 
-// Status describes this node, for operators. For a large state, Hash is from the last consistency check of the replicas; before the first
-// check, Hash and HashIndex are zero.
+// Status describes this node, for operators. Above maxHashedObjects, it does not compute Hash but takes it from the last comparison of
+// the replicas' state hashes. Until the first comparison, Hash and HashIndex are then zero.
 func (n *Node) Status() Status {
 	s := n.Summary()
 	index, hash := n.stateHashes.last()
@@ -163,14 +163,13 @@ type MemberStatus struct {
 	Role       string `json:"role"`
 	Responding bool   `json:"responding"` // the member has responded to the leader within the last two election timeouts
 	Behind     uint64 `json:"behind"`     // number of log entries that the member has not acknowledged yet
-	// Promotion is "automatic" for a non-voter that the leader promotes once it has caught up, "by command" for one that
-	// waits for PromoteMember, else "".
+	// Promotion says how a non-voter or awaited member becomes a voter: "automatic" (once it has caught up) or "by command" (PromoteMember).
+	// It is "" for a voter.
 	Promotion string `json:"promotion,omitempty"`
 	// Incarnation is the random ID of the member's data directory, or "" if the member has not joined yet. No two clusters share one.
 	Incarnation string `json:"incarnation,omitempty"`
 }
 
-// listMembers returns the status of all members, in order of their IDs.
 func (n *Node) listMembers(term uint64) []MemberStatus {
 	members := n.machine.Members()
 	responding := n.responding(term)

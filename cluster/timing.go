@@ -12,21 +12,21 @@ const DefaultElectionTimeout = 500 * time.Millisecond
 // Timing has the timeouts that determine how soon clients move away from a faulty node. They depend on each other, so TimingOf derives all
 // of them from the election timeout.
 type Timing struct {
-	// Call bounds one RPC to the leader, and one quorum check by the leader for a read index.
+	// Call is the timeout of one RPC to the leader, and of the quorum check that the leader makes before it returns a read index.
 	Call time.Duration
-	// SlowCall is the duration above which an RPC between nodes counts as slow. By default, one TCP retransmission (200 ms) exceeds it.
+	// SlowCall is the duration above which an RPC between nodes counts as slow. The default is below one TCP retransmission (200 ms), so packet loss counts.
 	SlowCall time.Duration
-	// ReadyEvery is the pause between two read barriers with which a node checks that it reaches a majority.
+	// ReadyEvery is the pause between a node's readiness checks. Each check is a read barrier, which succeeds only if a majority is reachable.
 	ReadyEvery time.Duration
-	// ReadyFor is how long a node stays ready without contact with a majority. It outlasts a usual election.
+	// ReadyFor is how long a node stays ready without contact with a majority. It is longer than a typical election, so that nodes stay ready during one.
 	ReadyFor time.Duration
 	// WatchFor is how long a node serves watches after its last successful read barrier.
 	WatchFor time.Duration
 
 	// SlowSync is the duration above which a log write counts as slow.
 	SlowSync time.Duration
-	// Stall is how long one fsync (plus a 20% margin), or a series of slow writes, may take before the node reports not ready and transfers
-	// leadership. It is short enough that most waiting writes still meet their deadline at the next leader.
+	// Stall is how long a series of slow writes may take before the node reports not ready and transfers leadership. A single fsync may take
+	// 20% longer. Stall is short enough that most waiting writes still meet their deadline at the next leader.
 	Stall time.Duration
 	// YieldEvery is the minimum time between leadership transfers that one node starts because its disk is slow.
 	YieldEvery time.Duration
@@ -76,6 +76,6 @@ func (c *Config) timing() Timing {
 	} {
 		*limit = vary.Constant(c.Simulation.Vary, name, *limit, *limit/4)
 	}
-	t.Stall = max(t.Stall, t.SlowSync) // otherwise avoidSlowDisk would stop rechecking a disk that still counts as slow
+	t.Stall = max(t.Stall, t.SlowSync) // avoidSlowDisk rechecks only while slow writes total SlowSync, so a lower Stall could leave the node unready
 	return t
 }

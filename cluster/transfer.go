@@ -61,8 +61,8 @@ func (n *Node) transferLeadership(ctx context.Context, to string) (leader string
 // transfer passes this node's leadership to another voter (Ongaro's dissertation, 3.10) and waits until this node has stepped down. The
 // error wraps errNotApplied if no transfer was started, and errUncertain if this node may still lose leadership.
 //
-// It does not use hashicorp/raft's LeadershipTransfer, which times out too early on slow disks. The next such call can then block forever,
-// after which Raft accepts no commands in any later term (raft.go, leadershipTransfer).
+// It avoids hashicorp/raft's LeadershipTransfer, which times out too early on slow disks. After such a timeout, the next LeadershipTransfer
+// can block forever, and Raft then accepts no commands in any later term (see leadershipTransfer in the library's raft.go).
 func (n *Node) transfer(ctx context.Context, to string) error {
 	r := n.raft()
 	if r == nil || r.State() != raft.Leader {
@@ -73,7 +73,7 @@ func (n *Node) transfer(ctx context.Context, to string) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", errNotApplied, err)
 	}
-	if n.transferring.Swap(true) { // a second transfer could depose the winner of the first
+	if n.transferring.Swap(true) { // a transfer is already running: wait for it, because a second one could depose the new leader
 		return n.awaitStepDown(ctx, r, raft.ErrLeadershipTransferInProgress)
 	}
 	defer n.transferring.Store(false)
@@ -102,8 +102,8 @@ func (n *Node) awaitTargetCaughtUp(ctx context.Context, r *raft.Raft, target raf
 	return errNotLeader
 }
 
-// awaitStepDown returns nil once this node has lost leadership. On a timeout it wraps err in errUncertain, because a TimeoutNow request
-// cannot be canceled and may still arrive.
+// awaitStepDown returns nil once this node has lost leadership. On a timeout it wraps err in errUncertain: the TimeoutNow request, which
+// tells the target to start an election, cannot be canceled and may still arrive.
 func (n *Node) awaitStepDown(ctx context.Context, r *raft.Raft, err error) error {
 	timer := time.NewTimer(2 * n.config.ElectionTimeout)
 	defer timer.Stop()
@@ -125,8 +125,8 @@ func (n *Node) awaitStepDown(ctx context.Context, r *raft.Raft, err error) error
 	}
 }
 
-// transferTarget waits for a voter that can take over: `to`, or any voter if `to` is empty. The voter must have responded since the call,
-// and have every entry that was committed by then. Writes continue during this wait.
+// transferTarget waits for a voter that can take over: `to`, or any voter if `to` is empty. The voter must respond after transferTarget is
+// called, and have every entry that was committed before the call. Writes continue during this wait.
 func (n *Node) transferTarget(ctx context.Context, r *raft.Raft, to string) (raft.ServerID, error) {
 	term, start, committed := r.CurrentTerm(), n.transport.Now(), r.CommitIndex()
 	timeout := time.NewTimer(n.config.ElectionTimeout)
@@ -173,8 +173,7 @@ func (n *Node) awaitNewLeader(ctx context.Context, oldView leaderview.View, to s
 	}
 }
 
-// handOverLeadership transfers leadership if this node leads and there is another voter. It returns once this node has stepped down or the
-// transfer has failed.
+// handOverLeadership transfers leadership if this node leads and there is another voter. It blocks until this node steps down or the transfer fails.
 func (n *Node) handOverLeadership(ctx context.Context) {
 	if ctx.Err() != nil || !n.isLeaderWithPeers() {
 		return

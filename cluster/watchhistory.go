@@ -16,7 +16,8 @@ type revisionSample struct {
 }
 
 // compact drops watch history that is older than HistoryAge, until ctx is done. Only the leader proposes compactions, so that all replicas drop the
-// same events, but every node samples its revision, so that a new leader can continue at once. Each new leader also proposes its HistoryBytes limit.
+// same events. Followers also record which revision was current when, so that they can compact as soon as they become leader. Each new leader
+// proposes its Config.HistoryBytes as the size limit for all replicas.
 func (n *Node) compact(ctx context.Context) {
 	ticker := time.NewTicker(n.overridable("compactEvery", compactInterval, compactInterval/50))
 	defer ticker.Stop()

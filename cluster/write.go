@@ -14,9 +14,9 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// Propose replicates a command, applies it exactly once, and returns its result. It sets the command's Session, Seq and Mark fields. It
-// works on every node, and retries across leader changes until ctx is done. After the leader's result arrives, it waits until this node has
-// applied the command too. If ctx is done during that wait, it still returns the result.
+// Propose replicates a command, applies it exactly once, and returns its result. It overwrites the command's Session, Seq and Mark, which detect
+// duplicates. It works on every node, and retries across leader changes until ctx is done. After the leader's result arrives, Propose waits
+// until this node has applied the command too. If ctx is done during that wait, it still returns the result.
 //
 // Errors: ErrUnknownOutcome, ErrUnavailable, ErrOverloaded, ErrTooLarge, ErrClosed.
 func (n *Node) Propose(ctx context.Context, command fsm.Command) (fsm.Result, error) {
@@ -32,10 +32,10 @@ func (n *Node) Propose(ctx context.Context, command fsm.Command) (fsm.Result, er
 
 // setUpWritePath creates the proposer and the committer. A write takes these steps:
 //
-//  1. The proposer numbers the command, and gathers it with others of this node into a group.
+//  1. The proposer gives the command a sequence number, and puts it into a group with this node's other waiting commands.
 //  2. sendToLeader passes the group to the leader's committer: directly, or by an RPC that handlePropose receives.
 //  3. The committer batches the groups of all nodes into one log entry, and hands it to Raft.
-//  4. Raft stores the entry on a majority. The leader's machine applies it, and the results return the same way.
+//  4. Raft stores the entry on a majority. The leader's state machine applies it, and the results go back to each proposer.
 //  5. The followers learn the commit index from those results or from the next AppendEntries, and apply the entry too.
 //  6. The proposer wakes the caller once this node's machine has applied the command.
 func (n *Node) setUpWritePath() {
@@ -94,7 +94,7 @@ func (n *Node) handlePropose(peer string, payload []byte, reply rpc.Reply) {
 	})
 }
 
-// checkCommands returns nil if data is exactly count commands that this node knows.
+// checkCommands returns nil if data consists of exactly count commands, all of which this version can decode.
 func checkCommands(data []byte, count int) error {
 	for range count {
 		_, rest, err := fsm.DecodeCommand(data)

@@ -18,7 +18,7 @@ type batch struct {
 	next     *view
 	revision uint64
 	edit     treeEditor // modifies the tree of objects; started lazily, by the first command that changes an object
-	phase    Phase      // the phase of a migration from or to etcd; loaded when edit is started
+	phase    Phase      // the current phase of the etcd migration (see Phase); valid only once edit is started
 	sessions *sessions
 	id       []byte // reusable buffer for the current command's key, encoded by Key.appendID
 }
@@ -96,7 +96,7 @@ func (b *batch) applyEntry(log *raft.Log) []Result {
 
 func decodePanicMessage(log *raft.Log, err error) string {
 	return fmt.Sprintf("log entry %d of term %d cannot be applied: %v; this node must stop, because continuing would make its "+
-		"state differ from the other members': restart this node with a Leasehold version at least as new as the other members run", log.Index, log.Term, err)
+		"state differ from the other members'. To fix this, restart this node with a Leasehold version at least as new as the other members run", log.Index, log.Term, err)
 }
 
 // apply applies one command. The switch needs no default case, because decodeCommand rejects unknown operations.
@@ -126,7 +126,7 @@ func (b *batch) result(outcome Outcome) Result { return Result{Outcome: outcome,
 
 // applyOnce applies a command that changes objects, unless it is a duplicate. The order of the checks ensures exactly-once semantics:
 //   - If the session is unknown, duplicates cannot be detected, so the result is Ended.
-//   - If Seq is at or below the low-water mark, any cached result was discarded, so the result is Stale.
+//   - If Seq is at or below the session's low-water mark (see Command.Mark), its cached result may be gone, so the result is Stale.
 //   - If a result is cached for Seq, that result is returned. Otherwise the command is new, and is applied.
 func (b *batch) applyOnce(command *Command) Result {
 	session := b.sessions.getWritable(command.Session)
@@ -142,12 +142,12 @@ func (b *batch) applyOnce(command *Command) Result {
 	}
 	nonce := command.nonce()
 	if cached, ok := session.lookupResult(command.Seq); ok {
-		if cached.nonce != nonce { // the cached result may belong to a different command with the same Seq
+		if cached.nonce != nonce { // another command may have used this Seq (see SetNonce), so do not return its result
 			return b.result(Stale)
 		}
 		return cached.result
 	}
-	result := b.result(b.applyChange(command)) // applyChange increments b.revision
+	result := b.result(b.applyChange(command)) // applyChange runs first, so the result has the new revision
 	session.storeResult(command.Seq, result, nonce)
 	return result
 }
@@ -245,7 +245,7 @@ func (b *batch) delete(id string, current *Object, command *Command) {
 // so that all members discard the same events.
 func (b *batch) applyCompact(command *Command) {
 	if command.HistoryBytes > 0 {
-		b.next.window.compactToSize(b.next.historyLimit) // enforce the old limit first, so that the result does not depend on batch boundaries
+		b.next.window.compactToSize(b.next.historyLimit) // apply the old limit now, as a member whose batch ended here would have done
 		b.next.historyLimit = command.HistoryBytes
 		b.next.window.compactToSize(b.next.historyLimit)
 	}

@@ -22,7 +22,6 @@ const (
 	maxBlockBytes = 256 << 20 // readers reject longer blocks, so that a corrupt length cannot exhaust memory
 )
 
-// castagnoli is the table for CRC-32C, which CPUs compute in hardware.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // blockWriter packs records into blocks. The caller appends each record to buffer and then calls endRecord.
@@ -81,7 +80,7 @@ type blockReader struct {
 	in          io.Reader
 	level       byte // the snapshot's feature level, which determines the fields that are present
 	blockNumber uint64
-	cursor      cursor // reads the current block; block buffers are never reused
+	cursor      cursor // reads the current block; each block gets a new buffer, so decoded values stay valid
 }
 
 func newBlockReader(from io.Reader) (*blockReader, error) {
@@ -151,7 +150,7 @@ func (r *blockReader) readBlock() error {
 	return nil
 }
 
-// readError wraps ErrSnapshot if err is an EOF, which means that the snapshot is truncated. Otherwise it wraps err, because an I/O error
+// readError reports an EOF as ErrSnapshot, because the snapshot is truncated. It only adds context to any other error, because an I/O error
 // does not show that the snapshot is corrupt.
 func readError(where string, err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {

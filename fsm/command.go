@@ -13,10 +13,10 @@ const (
 	OpMove   Op = 4 // updates the state of a migration from or to etcd (see MoveCommand); rejected with Conflict if Expect is not met
 
 	OpOpenSession Op = 64 // opens Session for Node and ends every earlier session of Node
-	OpEndSession  Op = 65 // ends the sessions of Node; proposed when Node is removed from the cluster
+	OpEndSession  Op = 65 // ends the session of Node but, unlike OpForget, keeps its member record
 	OpCompact     Op = 66 // discards the history up to and including Revision, and may set HistoryBytes
-	OpReady       Op = 67 // no-op: a new leader's first command, or a barrier that waits for all earlier commands
-	OpForm        Op = 68 // records a new cluster's members and their data directory IDs (Incarnations); only the first has an effect
+	OpReady       Op = 67 // changes nothing; a leader commits it at the start of its term, or to wait until all earlier commands are applied
+	OpForm        Op = 68 // records a new cluster's members and their data directory IDs (Incarnations); only the first OpForm has an effect
 	OpLevel       Op = 69 // raises the cluster's feature level to Level; a Level below the current one changes nothing
 	OpMember      Op = 70 // adds or updates the Member record of Node; rejected with Exists if Node is recorded with another data directory
 	OpForget      Op = 71 // ends the sessions of Node and deletes its member record; proposed when Node is removed from the cluster
@@ -34,7 +34,7 @@ type Command struct {
 	// those results and rejects late duplicates. Commands that do not change objects have Seq 0 and are idempotent.
 	Session SessionID
 	Seq     uint64
-	Mark    uint64
+	Mark    uint64 // unrelated to the type Mark
 
 	// Key, UID, Object and Expect are used by object commands. UID is the UID of a new object; an update keeps the existing UID. Object is
 	// the data to store, and is opaque to the machine. In a delete, Object is optional, and is the final state for the Deleted event. A
@@ -44,17 +44,17 @@ type Command struct {
 	Object []byte
 	Expect Expect
 
-	Node         string            // OpOpenSession, OpEndSession, OpMember, OpForget
-	Revision     uint64            // OpCompact
+	Node         string            // OpOpenSession, OpEndSession, OpMember, OpForget: the node's ID
+	Revision     uint64            // OpCompact: the last revision to discard from the history
 	HistoryBytes uint64            // OpCompact: the new limit on History.Bytes; 0 keeps the current limit
 	Incarnations map[string]string // OpForm: maps each node ID to the random ID of the node's data directory
-	Level        uint64            // OpLevel
+	Level        uint64            // OpLevel: the new feature level
 	Incarnation  string            // OpMember: the random ID of the node's data directory; "" lets the node join with any directory
 	Address      string            // OpMember: host:port of the peer port
 	Nonvoter     bool              // OpMember: the leader does not promote the node automatically
 }
 
-// SetNonce sets a value that distinguishes commands with the same Session and Seq. A process reuses both if its VM is reverted to a VM
+// SetNonce sets a value that tells apart different commands with the same Session and Seq, which a process proposes if its VM is reverted to a
 // snapshot. The state machine returns a cached result only if the nonces match, and Stale otherwise. Zero means no nonce.
 //
 // The nonce is stored in a field that the Op does not use, so set Op first. It never affects the state, so older versions can ignore it.

@@ -63,7 +63,7 @@ func (c *cursor) bytes() []byte {
 	return nil
 }
 
-// string reads a length-prefixed string. The result aliases c.data, so clone it to retain it, and never modify the decoded buffer.
+// string reads a length-prefixed string. The result aliases c.data, so c.data must not be modified, and a caller that keeps the string should clone it.
 func (c *cursor) string() string {
 	field := c.bytes()
 	return unsafe.String(unsafe.SliceData(field), len(field))

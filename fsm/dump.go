@@ -2,8 +2,8 @@ package fsm
 
 import "io"
 
-// Dump writes state as a snapshot at the given log index and term, without history, sessions or members. revision replaces the state's
-// revision and must not be lower. A machine that restores the snapshot treats all older revisions as expired.
+// Dump writes state as a snapshot at the given log index and term, without history, sessions or members. The snapshot's revision is the revision
+// argument, which must be at least the state's. A machine that restores the snapshot treats all older revisions as expired.
 func Dump(to io.Writer, state *State, revision, index, term uint64) error {
 	s := snapshot{view: &view{
 		state:        &State{revision: revision, root: state.root},
@@ -13,7 +13,7 @@ func Dump(to io.Writer, state *State, revision, index, term uint64) error {
 		term:         term,
 	}}
 	if state.Move().Revision != 0 {
-		s.view.level = LevelMove // makes releases without migration support reject the snapshot, because they would not block writes
+		s.view.level = LevelMove // versions that predate migration would ignore its write block, so make them reject the snapshot
 	}
 	return s.write(to)
 }

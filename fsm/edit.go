@@ -104,7 +104,7 @@ func (e *treeEditor) insertBelow(link **node, id string, object *Object) (right 
 		return nil, ""
 	}
 	if rightmost {
-		return e.split(n, nodeSlots-1) // keeps nodes nearly full when ids are inserted in ascending order
+		return e.split(n, nodeSlots-1) // move only the last slot, so that inserting ids in ascending order leaves nearly full nodes
 	}
 	return e.split(n, nodeSlots/2)
 }

@@ -112,7 +112,7 @@ func appendMap(dst []byte, m map[string]string) []byte {
 // stringMap decodes the output of appendMap, and returns nil for an empty map. It sets failed if the keys are not strictly ascending.
 func (c *cursor) stringMap() map[string]string {
 	n := c.uvarint()
-	if n == 0 || n > uint64(len(c.data)) { // each pair takes two bytes at least
+	if n == 0 || n > uint64(len(c.data)) { // a count above the remaining bytes is corrupt, as each pair takes at least two
 		c.failed = c.failed || n > 0
 		return nil
 	}

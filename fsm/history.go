@@ -21,7 +21,7 @@ const (
 	Deleted  EventType = 3
 )
 
-// Event is one change.
+// Event is one change to one object. Each event has its own revision.
 type Event struct {
 	Type     EventType
 	size     uint32 // bytes that this event adds to History.Bytes
@@ -42,7 +42,7 @@ func (h *History) Oldest() uint64 { return h.machine.view.Load().window.oldest }
 // Bytes returns the size of the history, which determines when it is compacted. The size excludes data cached by Object.Rendering.
 func (h *History) Bytes() int { return int(h.machine.view.Load().window.bytes) }
 
-// Limit returns the maximum of Bytes. When the history exceeds it, the machine discards the oldest changes.
+// Limit returns the history's size limit. When Bytes exceeds it, the machine discards the oldest changes.
 func (h *History) Limit() uint64 { return h.machine.view.Load().historyLimit }
 
 // After returns up to limit changes that follow revision, in order, and a channel that is closed when more are available. If it returns

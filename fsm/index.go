@@ -6,7 +6,7 @@ package fsm
 // stores abbreviated keys: the eight bytes after the common prefix, as integers that sort like the ids. A search compares full ids only if
 // their abbreviated keys are equal. With 100,000 objects, this saves a quarter of the lookup time.
 type idIndex struct {
-	first       int // position of the first id that is searched: 0 in a leaf, 1 in an inner node
+	first       int // where searches start: 0 in a leaf, and 1 in an inner node, whose ids[0] is unused
 	count       int
 	prefixLen   int // length of the common prefix of ids[first:count]
 	abbreviated [nodeSlots]uint64
@@ -58,7 +58,7 @@ func (x *idIndex) search(id string) int {
 		}
 	}
 	high = low
-	for high < x.count && x.abbreviated[high] == wanted { // usually at most one match
+	for high < x.count && x.abbreviated[high] == wanted { // a linear scan is enough: usually at most one id matches
 		high++
 	}
 	return low + lowerBound(x.ids[low:high], id)

@@ -34,10 +34,10 @@ type Machine struct {
 type view struct {
 	state         *State
 	window        window                  // the history; window.newest equals state.revision
-	historyLimit  uint64                  // maximum of window.bytes
+	historyLimit  uint64                  // the oldest events are discarded when window.bytes exceeds this limit
 	changed       chan struct{}           // closed when new events are published, or a snapshot is restored
 	index, term   uint64                  // Raft index and term of the last applied log entry
-	incarnations  map[string]string       // node ID to the random ID of its data directory, for members that have joined
+	incarnations  map[string]string       // maps the ID of each member that has joined to the random ID of its data directory
 	level         uint64                  // the cluster's feature level; 0 means LevelFirst
 	memberConfigs map[string]memberConfig // by node ID; set by OpMember
 }

@@ -13,7 +13,7 @@ type Mark struct {
 	snapshot *snapshot
 }
 
-// newMark returns a Mark for s without the history, which is not hashed and would otherwise stay in memory until the next Mark.
+// newMark returns a Mark for s. It drops the history from s, because the hash does not cover it and the Mark would keep it in memory.
 func newMark(index uint64, s *snapshot) *Mark {
 	view := *s.view
 	view.window = window{}
@@ -38,7 +38,7 @@ func isHashCheckEntry(log *raft.Log) bool {
 	return log.Type == raft.LogCommand && bytes.Equal(log.Data, hashCheckEntry)
 }
 
-// hashCheckEntry is the encoded log entry of MarkCommand. At this entry, every member captures its state to compare hashes.
+// hashCheckEntry is the encoded log entry of MarkCommand.
 var hashCheckEntry = func() []byte {
 	command := MarkCommand()
 	return AppendCommand([]byte{EntryHeader}, &command)

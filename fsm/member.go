@@ -8,7 +8,7 @@ import (
 )
 
 // Feature levels are the versions of the log and snapshot formats. A cluster starts at LevelFirst, and OpLevel raises its level. A level's
-// commands and snapshot fields are written only once the cluster has reached that level. Before the level is raised, members can be downgraded.
+// commands and snapshot fields are written only once the cluster has reached that level. Until then, members can go back to an older binary.
 const (
 	LevelFirst   = 1 // supported since v0.1.0
 	LevelMembers = 2 // adds membership records: OpMember and OpForget
@@ -53,8 +53,8 @@ func (m *Machine) Member(node string) (Member, bool) {
 	return Member{incarnation, config.address, config.nonvoter}, hasIncarnation || hasConfig
 }
 
-// applyMember adds or updates a member record. If the node is recorded with a different incarnation (data directory ID), it has lost its
-// data, so applyMember returns Exists and changes nothing.
+// applyMember adds or updates a member record. If the node is already recorded with a different incarnation (data directory ID), the node has
+// lost its data, so applyMember returns Exists and changes nothing.
 func (b *batch) applyMember(command *Command) Outcome {
 	if b.next.level < LevelMembers {
 		return Early
@@ -111,7 +111,6 @@ func (v *view) appendLevelFields(dst []byte) []byte {
 	return dst
 }
 
-// readLevelFields decodes the output of appendLevelFields.
 func (v *view) readLevelFields(c *cursor) {
 	v.level = c.uvarint()
 	for range c.uvarint() {

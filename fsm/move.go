@@ -26,14 +26,14 @@ func (p Phase) String() string {
 // Move records the progress of a migration from or to an external store (etcd). It is stored as an object, so snapshots and hashes include it.
 type Move struct {
 	Phase  Phase
-	Epoch  uint64 // incremented when a migration starts, returns to Relay or abandons a rollback; fences off late writes from an earlier attempt
-	Cursor uint64 // the external store's revision up to which the copy is current; 0 while the copy is incomplete
-	Last   uint64 // the external store's revision at or after its last Lease change: no Lease changed between Last and Cursor
+	Epoch  uint64 // numbers the attempts, to fence off an earlier one's late writes; grows when a migration starts, returns to Relay or aborts a rollback
+	Cursor uint64 // this store's copy has all of the external store's changes up to this revision; 0 while the copy is incomplete
+	Last   uint64 // a revision of the external store such that no Lease changed between it and Cursor
 	Base   uint64 // the revision to which this store jumps when it takes over writes (the cutover); 0 until then
 
 	Candidates    bool   // LeaseCandidates are migrated too
-	LastCandidate uint64 // a revision of the external store: no LeaseCandidate changed between it and Cursor
-	Returned      uint64 // when writes were rolled back to the external store, in Unix seconds; 0 if there was none since the last cutover
+	LastCandidate uint64 // like Last, but for LeaseCandidates
+	Returned      uint64 // Unix time of the rollback to the external store; 0 if there has been no rollback since the last cutover
 	Skipped       string // a key in the external store whose value could not be copied
 
 	Revision uint64 // the revision of this record, 0 if none is stored; MoveCommand ignores it
@@ -59,10 +59,10 @@ func (s *State) Move() Move {
 func (s *State) WithoutMove() *State { return s.Without(moveKey) }
 
 // MoveCommand returns an OpMove that sets the migration record to next, and stores copies of the external store's objects with their
-// original revisions. A copy with Revision 0 deletes its key. The command clears the history, which must have consecutive revisions.
+// original revisions. A copy with Revision 0 deletes its key. The command clears the history, because it records no events for these changes.
 //
 // The machine accepts the command only if the store's revision equals expect, so that it cannot overwrite a write that the proposer has not seen.
-// When a rollback starts (next.Phase is Leaving), clients are still writing, so expect is compared with the migration record's revision instead.
+// If next.Phase is Leaving, clients are still writing and that check would keep failing, so expect is compared with the migration record's revision.
 func MoveCommand(expect uint64, next Move, copies []*Object) Command {
 	data := next.appendTo(nil)
 	for _, o := range copies {
@@ -87,7 +87,7 @@ func (c *cursor) move() Move {
 	}
 }
 
-// validMoveData reports whether data is a valid encoding of the Object field of a MoveCommand.
+// validMoveData reports whether data is a valid OpMove payload: an encoded Move, followed by any number of encoded objects.
 func validMoveData(data []byte) bool {
 	c := cursor{data: data}
 	phase := c.move().Phase

@@ -13,7 +13,7 @@ type Object struct {
 	rendering atomic.Pointer[any]
 }
 
-// Rendering returns a value that httpapi derives from this version and caches here. It calls render if no value is cached yet. Concurrent
+// Rendering caches a value that httpapi derives from this version of the object. It returns the cached value, or calls render to create it. Concurrent
 // callers may each call render, but all get the same value. The machine itself never uses the value.
 func (o *Object) Rendering(render func() any) any {
 	if cached := o.rendering.Load(); cached != nil {

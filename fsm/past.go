@@ -76,7 +76,7 @@ func (p *stateCache) evictBefore(oldest uint64) {
 }
 
 // rewind rebuilds the state at a past revision by undoing later events, newest first. It starts from the nearest state at or above that
-// revision: the current state, a checkpoint, or the argument cached, which may be nil.
+// revision: the current state, a state saved in window.checkpoints, or the cached argument (which may be nil).
 func (v *view) rewind(revision uint64, cached *State) *State {
 	base, w := v.state, &v.window
 	if i := sort.Search(len(w.checkpoints), func(i int) bool { return w.checkpoints[i].revision >= revision }); i < len(w.checkpoints) {

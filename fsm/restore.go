@@ -12,8 +12,8 @@ import (
 // Restore implements raft.FSM. It replaces the whole state and the history with the snapshot, or changes nothing if it fails. It wakes all
 // watches. A watch whose revision precedes the snapshot's history gets ErrExpired. Raft, not Restore, closes the reader.
 //
-// Restore rejects a snapshot that is older than the applied index, which Raft does not check. The network can still deliver a snapshot
-// after the leader's InstallSnapshot call has timed out, and the state must never become older than what clients have already read.
+// Restore rejects a snapshot that is older than the applied index, because the state must never become older than what clients have already read.
+// Raft does not check this, and such a snapshot can arrive if the network delivers it after the leader's InstallSnapshot call has timed out.
 func (m *Machine) Restore(from io.ReadCloser) error {
 	next, sessions, err := readSnapshot(from)
 	if err != nil {
@@ -192,7 +192,7 @@ func (r *snapshotDecoder) readEvent(c *cursor) error {
 // checkHistory returns an error if the events are inconsistent with each other or with the objects, because History.At could not undo them.
 func (r *snapshotDecoder) checkHistory() error {
 	w := &r.view.window
-	before := map[string]*Object{} // by id: the object's version before the events checked so far, or nil if it did not exist
+	before := map[string]*Object{} // maps an id to the object's version after undoing the events checked so far (nil if it did not exist)
 	for revision := w.newest; revision > w.oldest; revision-- {
 		event := w.event(revision)
 		id := string(event.Object.Key.appendID(nil))

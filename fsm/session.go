@@ -8,7 +8,7 @@ import (
 
 const (
 	// sessionWindow is the maximum number of results that a session caches to detect duplicates. If a node has more proposals in flight and
-	// retries a proposal whose result was discarded, the retry gets Stale, so no command is ever applied twice.
+	// retries a proposal whose result was discarded, the retry is rejected with the outcome Stale, so no command is ever applied twice.
 	sessionWindow = 1 << 16
 
 	// maxEndedSessions is how many IDs of ended sessions are kept. They prevent a late duplicate of OpOpenSession from reopening a session,
@@ -19,13 +19,13 @@ const (
 // sessions is the table of the sessions in which nodes propose commands (see session). Each node has at most one open session.
 type sessions struct {
 	open  map[SessionID]*session
-	ended []SessionID // the most recently ended sessions, oldest first; copied on write
+	ended []SessionID // the most recently ended sessions, oldest first; never modified in place, because snapshots share it
 }
 
 // session caches the results of one node's recent commands, so that duplicates are detected (Raft dissertation, section 6.3).
 type session struct {
 	node         string
-	lowWaterMark uint64       // commands with a Seq up to and including this value get Stale
+	lowWaterMark uint64       // commands whose Seq is at or below this value are rejected with the outcome Stale
 	highestSeq   uint64       // highest Seq with a cached result
 	slots        []resultSlot // ring buffer of cached results, indexed by Seq; its length is a power of two >= highestSeq - lowWaterMark
 	shared       bool         // a snapshot references this session, so it must be copied before it is changed
@@ -35,7 +35,7 @@ type session struct {
 type resultSlot struct {
 	seq    uint64
 	result Result
-	nonce  uint64 // see Command.SetNonce; not included in snapshots or the hash, so 0 after a restore
+	nonce  uint64 // tells apart commands with the same seq; 0 after a restore, because snapshots (and Machine.Hash) omit it
 }
 
 // openSession opens a session with this ID, and ends any other session of the same node.

@@ -4,7 +4,7 @@ package fsm
 // memory overhead. The rest is headroom, because existing objects may grow slightly even when the quota is reached (see store.Quota).
 const objectOverhead = 1 << 10
 
-// Size returns the number of bytes charged to a quota for the object. It is neither stored nor hashed, so releases may compute it differently.
+// Size returns the number of bytes charged to a quota for the object. It is not part of snapshots or state hashes, so a new release may change the formula.
 func (o *Object) Size() int64 {
 	return int64(objectOverhead + len(o.Key.Resource) + len(o.Key.Namespace) + len(o.Key.Name) + len(o.UID) + len(o.Data))
 }
@@ -74,7 +74,7 @@ func (n *node) sumByNamespace(sums map[string]int64) {
 // keyRange returns the keys of the first and the last object in n's subtree.
 func (n *node) keyRange() (first, last Key) {
 	left, right := n, n
-	for !left.leaf() { // all leaves have the same depth
+	for !left.leaf() { // all leaves have the same depth, so right reaches a leaf when left does
 		left, right = left.children[0], right.children[len(right.children)-1]
 	}
 	return left.objects[0].Key, right.objects[len(right.objects)-1].Key

@@ -116,10 +116,10 @@ func (o *Object) appendTo(dst []byte) []byte {
 
 // These tags say where the snapshot stores an event's Object or Previous, so that each object version is written only once.
 const (
-	objectAbsent         = 0 // the event has no such version
-	objectInline         = 1 // in the event itself
-	objectInState        = 2 // among the current objects; the key follows
-	objectInEarlierEvent = 3 // in an earlier event; that event's revision follows
+	objectAbsent         = 0 // not stored, because Previous is nil
+	objectInline         = 1 // stored in the event itself
+	objectInState        = 2 // stored among the current objects; the object's key follows the tag
+	objectInEarlierEvent = 3 // stored in an earlier event, whose revision follows the tag
 )
 
 // appendEvent encodes an event. The revision is implied by the event's position. The previous version of the object is included, so that
@@ -146,7 +146,7 @@ func (s *snapshot) appendEvent(dst []byte, event *Event, oldest uint64) []byte {
 	return dst
 }
 
-// tailStart returns the revision after which events are included in a snapshot. It selects the newest events that fit both limits.
+// tailStart returns the revision after which events are included in a snapshot. It selects the newest events, up to the given count and total size in bytes.
 func (w *window) tailStart(events int, bytes uint64) (oldest uint64) {
 	if w.newest-w.oldest <= uint64(max(0, events)) && w.bytes <= bytes {
 		return w.oldest

@@ -29,7 +29,7 @@ func (s *State) Len() int {
 func (s *State) Get(key Key) *Object {
 	var buffer [128]byte
 	id := key.appendID(buffer[:0])
-	return s.root.find(unsafe.String(unsafe.SliceData(id), len(id))) // find does not keep the string
+	return s.root.find(unsafe.String(unsafe.SliceData(id), len(id))) // avoids an allocation; safe because find does not keep the string
 }
 
 // All yields all objects of all resources in order.
@@ -68,10 +68,10 @@ func idRange(resource, namespace, after string) (from, to string) {
 	if namespace == "" {
 		from, to = resource+"\x00", resource+"\x01"
 	} else {
-		from, to = resource+"\x00"+namespace+"/", resource+"\x00"+namespace+"0" // '0' follows '/'
+		from, to = resource+"\x00"+namespace+"/", resource+"\x00"+namespace+"0" // '0' is the byte after '/', so this covers all of "namespace/"
 	}
 	if after != "" {
-		from = max(from, resource+"\x00"+after+"\x00") // the least string greater than the key itself
+		from = max(from, resource+"\x00"+after+"\x00") // the final \x00 makes the range start just past the key `after`
 	}
 	return from, to
 }

@@ -4,8 +4,8 @@ package fsm
 // change copies more.
 const nodeSlots = 32
 
-// node is a node of a copy-on-write B+ tree ordered by id (see Key.appendID). Nodes that are reachable from a published State are
-// immutable. Until then, only the treeEditor whose token equals owner may modify a node.
+// node is a node of a copy-on-write B+ tree ordered by id (see Key.appendID). A node is immutable once readers can reach it through a State.
+// Until then, only the treeEditor whose editToken is in the owner field may modify it.
 type node struct {
 	owner *editToken
 	count int   // objects at and below this node
@@ -44,7 +44,7 @@ func newInner(owner *editToken) *node {
 	return &allocation.node
 }
 
-// copyFor returns a copy of n that the treeEditor with the token owner may modify.
+// copyFor returns a copy of n that belongs to owner, so that the treeEditor holding that token may modify it.
 func (n *node) copyFor(owner *editToken) *node {
 	var c *node
 	if n.leaf() {
@@ -67,7 +67,7 @@ func (n *node) childIndex(id string) int {
 	return i - 1
 }
 
-// position returns the slot of a leaf that contains id or at which id would be inserted, and whether id was found.
+// position returns the slot of id in the leaf n, and whether id was found. If it was not found, i is the slot at which to insert it.
 func (n *node) position(id string) (i int, found bool) {
 	i = n.index.search(id)
 	return i, i < n.index.count && n.index.ids[i] == id

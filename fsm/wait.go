@@ -10,7 +10,7 @@ import (
 // share a channel, so one close wakes them all. No caller is woken before its target is reached.
 type waiters struct {
 	mu     sync.Mutex     // guards groups
-	groups []*waiterGroup // in order of target
+	groups []*waiterGroup // sorted by ascending target
 }
 
 type waiterGroup struct {

@@ -18,13 +18,13 @@ const (
 	eventOverhead = 256
 )
 
-// window stores the history as a list of chunks, with one event for each revision from oldest+1 to newest. Readers need no lock. Later
-// windows share a published window's chunks, but they write only past its newest event, and they copy the slice before removing a chunk.
+// window stores the history as a list of chunks, with one event for each revision from oldest+1 to newest. Readers get a copy of the window and
+// need no lock: the writer shares the chunks, but writes only past the copy's newest event, and clones the chunks slice before removing a chunk.
 type window struct {
 	oldest, newest uint64
 	bytes          uint64 // sum of the events' sizes
 	chunks         []*chunk
-	checkpoints    []*State // past states from which History.At starts; sorted by revision, all within the window
+	checkpoints    []*State // past states within the window, sorted by revision; History.At rebuilds an older state by undoing events from one
 }
 
 // chunk contains consecutive events. Only the apply goroutine accesses used and bytes; readers derive the number of events from their window.
@@ -112,8 +112,7 @@ func (w *window) compactToSize(limit uint64) {
 	w.releaseCompacted()
 }
 
-// releaseCompacted removes the chunks and checkpoints that precede the window. It clones the slices, because reslicing would keep the
-// removed elements in memory.
+// releaseCompacted removes the chunks and checkpoints that precede the window. It clones the slices, because reslicing would keep them in memory.
 func (w *window) releaseCompacted() {
 	compacted := 0
 	for compacted < len(w.chunks) && w.chunks[compacted].first+uint64(w.chunks[compacted].used) <= w.oldest+1 {
@@ -131,7 +130,7 @@ func (w *window) releaseCompacted() {
 	}
 }
 
-// maybeCheckpoint adds state, which must be at revision w.newest, as a checkpoint if at least checkpointEvents events follow the last one.
+// maybeCheckpoint adds state, which must be at revision w.newest, as a checkpoint if the last checkpoint is at least checkpointEvents events old.
 func (w *window) maybeCheckpoint(state *State) {
 	last := w.oldest
 	if n := len(w.checkpoints); n > 0 {

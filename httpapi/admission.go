@@ -11,8 +11,8 @@ import (
 // An authorized request passes through the concurrency and memory limits (limits.go) in this order:
 //
 //  1. acquireRequestSlot takes one of the Config.MaxInFlight request slots. A typical Lease renewal needs nothing else.
-//  2. A large body reserves memory before it is read (body.go). The write then waits for Config.MaxWorkBytes and a CPU seat (writecost.go).
-//  3. A read of a list or a large object takes a CPU seat and reserves memory for the response (responsecost.go).
+//  2. A large body reserves memory before it is read (body.go). The write then waits for room within Config.MaxWorkBytes and for a CPU seat (writecost.go).
+//  3. A read of a list or a large object takes a CPU seat (a permit for CPU-intensive work) and reserves memory for the response (responsecost.go).
 //  4. startSending releases the CPU seat. If the client reads slowly, the request may be aborted to free its memory for other users (throttle.go).
 //  5. releaseAll releases everything.
 
@@ -20,7 +20,7 @@ import (
 type admission struct {
 	limits            *limits
 	slot              share.Ticket  // permits the request to be in flight; from limits.slots, or limits.watches for a watch
-	smallWriteCPUSeat share.Ticket  // permits a small write to use the CPU; needed only by a user with many concurrent requests
+	smallWriteCPUSeat share.Ticket  // permit to process a small write, needed only if the user has many requests in flight (isHeavyUser)
 	extra             *extraTickets // nil until first used
 	inFlightCounter   *atomic.Int64 // the in-flight counter that this request has incremented, or nil
 	handlerDone       atomic.Bool   // ServeHTTP has returned
@@ -37,7 +37,7 @@ type extraTickets struct {
 	largeWriteBytes                          int64        // the size for which largeWrite was acquired
 }
 
-// admitConnection asks Config.Admit whether the connection may stay open. If not, it marks the connection for closing and rejects a watch.
+// admitConnection asks Config.Admit whether the connection may stay open. If not, the response closes the connection, and a watch request is rejected.
 func (s *server) admitConnection(q *request) error {
 	if s.config.Admit == nil || q.isHealthCheck || q.anonymous || s.config.Admit(q.http, q.authenticated.Name) {
 		return nil
@@ -49,7 +49,7 @@ func (s *server) admitConnection(q *request) error {
 	return nil
 }
 
-// acquireRequestSlot waits until the request is within Config.MaxInFlight or, for a watch, Config.MaxWatches. Web UI files and health checks are exempt,
+// acquireRequestSlot waits until the request is within Config.MaxInFlight or, for a watch, Config.MaxWatches. Web UI files are exempt, as are health checks,
 // so that a busy server is not restarted as unhealthy. Metrics scrapes have a separate limit, because they matter most when the server is busy.
 func (q *request) acquireRequestSlot() error {
 	l := q.limits
@@ -103,8 +103,8 @@ func (q *request) acquire(pool *share.Pool, ticket *share.Ticket, weight int64) 
 			claim.Until = minDeadline
 		}
 	}
-	// The unread bodies of queued requests fill an HTTP/2 connection's flow-control window, and would block the requests that are running.
-	// So a write with a large unread body is rejected immediately (claim.Alone) if the same user already has a request in the queue.
+	// The unread bodies of queued requests fill an HTTP/2 connection's flow-control window, which would block the running requests on that connection.
+	// So a write with a large unread body sets claim.Alone, which makes the pool reject it at once if the same user already has a request in the queue.
 	claim.Alone = q.http.ProtoMajor == 2 && q.isWrite && !q.bodyRead && (q.http.ContentLength < 0 || q.http.ContentLength > share.Small)
 	err := pool.Take(q.context(), ticket, claim)
 	q.canceledInQueue = err != nil && q.context().Err() != nil
@@ -129,7 +129,7 @@ func (q *request) extraTickets() *extraTickets {
 	return q.extra
 }
 
-// acquireSeat waits for permission to do CPU-intensive work, unless the request has it already. The seat is released automatically after a while.
+// acquireSeat waits for permission to do CPU-intensive work, unless the request has it already. The seat expires after a quarter of queueWait.
 func (q *request) acquireSeat() error {
 	cpuSeat := &q.extraTickets().cpuSeat
 	if cpuSeat.Held() {
@@ -151,8 +151,8 @@ func (q *request) releaseSeat() {
 	}
 }
 
-// startSending is called once the response is encoded. It releases the reservations for CPU time, and marks the others as idle: if the
-// client reads slowly, a pool may abort the request and give its reservation to another user.
+// startSending is called once the response is encoded. It releases the reservations for processing the request. It marks the slot, memory and connection
+// reservations as idle: if the client reads slowly, a pool may then abort the request and give them to another user.
 func (q *request) startSending() {
 	q.smallWriteCPUSeat.Release()
 	q.slot.Idle(slowReader{q})

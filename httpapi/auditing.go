@@ -38,7 +38,7 @@ func (q *request) auditID() string {
 	return q.auditInfo.id
 }
 
-// audit records the audit event for one stage of a request. Health checks are omitted: they are frequent and need no permissions.
+// audit records the event for one stage of a request. It skips health checks, and successful Lease renewals if Config.AuditOmitsRenewals is set.
 func (s *server) audit(q *request, stage string, code int) {
 	if s.config.Audit == nil || q.isHealthCheck || q.auditInfo.renewal && code == http.StatusOK && !q.auditInfo.panicked {
 		return
@@ -80,7 +80,7 @@ func isRenewal(kind *decide.Kind, stored *fsm.Object, next object.Object) bool {
 	if !isLease || ptr.Deref(written.Spec.HolderIdentity, "") == "" {
 		return false
 	}
-	decoded, _ := kind.Open(stored) // cannot fail: the write has already decoded this object
+	decoded, _ := kind.Open(stored) // decoding cannot fail, because the write has already decoded this object
 	current, isLease := decoded.(*coordinationv1.Lease)
 	if !isLease || !current.Spec.RenewTime.Before(written.Spec.RenewTime) {
 		return false

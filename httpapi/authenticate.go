@@ -25,7 +25,7 @@ func (s *server) authenticate(q *request) (identity, error) {
 		protocols = q.http.Header[webSocketProtocolHeader]
 	}
 	user, err := s.config.Authenticator.Authenticate(q.http)
-	// Health probes constantly arrive without credentials. Such requests are allowed, so they do not count as authentication failures.
+	// A request without credentials counts as accepted in the metrics if its path needs none. Otherwise every health probe would count as a failure.
 	accepted := user != nil || q.isUIFile || auth.Authorise(s.config.Rights, nil, q.action()) == nil
 	s.metrics.auth.observeAuthentication(q.http, accepted, err, start)
 	id := identity{authenticated: user, user: user, anonymous: user == nil || user.Name == auth.Anonymous, webSocketProtocols: protocols}
@@ -63,7 +63,7 @@ func (q *request) certificate() *x509.Certificate {
 	return nil
 }
 
-// describeCertificate returns a subject of bounded length with only printable characters, and the SHA-256 fingerprint.
+// describeCertificate returns the certificate's subject, truncated and escaped so that it is safe to log, and its SHA-256 fingerprint.
 func describeCertificate(leaf *x509.Certificate) (subject, fingerprint string) {
 	// pkix.Name.String takes quadratic time in the number of attributes, so include only the user name and the first 16 groups.
 	groups := leaf.Subject.Organization
@@ -72,7 +72,7 @@ func describeCertificate(leaf *x509.Certificate) (subject, fingerprint string) {
 	return quoted[1 : len(quoted)-1], fmt.Sprintf("%x", sha256.Sum256(leaf.Raw))
 }
 
-// impersonate returns the user named by the Impersonate-* headers, or the authenticated user if there are no such headers or on an error.
+// impersonate returns the user named by the Impersonate-* headers. If there are no such headers, or if it fails, it returns the authenticated user.
 func (s *server) impersonate(q *request) (*auth.User, error) {
 	if q.authenticated == nil {
 		return nil, nil

@@ -14,7 +14,7 @@ import (
 // authMetrics counts and times authentication and authorization attempts by result, as kube-apiserver does.
 type authMetrics struct {
 	collectors                []prometheus.Collector
-	success, failure, invalid resultMetrics // authentication that succeeded, had no credentials, or had invalid credentials
+	success, failure, invalid resultMetrics // results of authentication: failure means no credentials, and invalid means rejected credentials
 	revoked                   resultMetrics // authentication with a revoked certificate
 	allowed, forbidden        resultMetrics // results of authorization
 	certExpiry                prometheus.Histogram
@@ -42,7 +42,7 @@ func newAuthMetrics() *authMetrics {
 		"Authentication attempts by result: success (including allowed anonymous requests), failure (no credentials), error (invalid credentials) "+
 			"or revoked (revoked certificate).")
 	authnDuration := histogram("authentication_duration_seconds", "Time to authenticate a request.")
-	authzAttempts := counter("authorization_attempts_total", "Authorizations by result: allowed, or no-opinion if no role grants the permission (403) or a SubjectAccessReview failed (503).")
+	authzAttempts := counter("authorization_attempts_total", "Authorizations by result: allowed or no-opinion. The latter means that no role grants the permission (403) or a SubjectAccessReview failed (503).")
 	authzDuration := histogram("authorization_duration_seconds", "Time to authorize a request.")
 	forResult := func(attempts *prometheus.CounterVec, duration *prometheus.HistogramVec, result string) resultMetrics {
 		return resultMetrics{attempts.WithLabelValues(result), duration.WithLabelValues(result)}
@@ -57,7 +57,7 @@ func newAuthMetrics() *authMetrics {
 		success: forResult(authnAttempts, authnDuration, "success"), failure: forResult(authnAttempts, authnDuration, "failure"),
 		invalid: forResult(authnAttempts, authnDuration, "error"), revoked: forResult(authnAttempts, authnDuration, "revoked"),
 		allowed:   forResult(authzAttempts, authzDuration, "allowed"),
-		forbidden: forResult(authzAttempts, authzDuration, "no-opinion"), // RBAC can only allow, so kube-apiserver's result "denied" does not occur
+		forbidden: forResult(authzAttempts, authzDuration, "no-opinion"), // kube-apiserver's label if no RBAC rule matches; RBAC never yields "denied"
 	}
 }
 

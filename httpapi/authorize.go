@@ -44,8 +44,8 @@ const (
 	maxLeasesInHint = 10
 )
 
-// addPermissionsHint adds a Warning header that explains how to get permissions, if err is a 403 and the user authenticated with a client
-// certificate. Other users, and names with the prefix "system:", get their permissions elsewhere. err is returned unchanged, to match kube-apiserver.
+// addPermissionsHint returns err unchanged. If err is a 403, it adds a Warning header that explains how to get permissions. Only users with a client
+// certificate and a name that does not start with "system:" get the hint, because the permissions of other users are managed elsewhere.
 func (q *request) addPermissionsHint(authorizer auth.Rights, err error) error {
 	if state := q.http.TLS; apierrors.IsForbidden(err) && q.user != nil && state != nil && len(state.PeerCertificates) > 0 &&
 		state.PeerCertificates[0].Subject.CommonName == q.user.Name && !strings.HasPrefix(q.user.Name, "system:") {
@@ -69,7 +69,7 @@ func permissionsHintFor(authorizer auth.Rights, user *auth.User) string {
 		}
 	}
 	if len(leases) == 0 {
-		return "this certificate was issued for specific Leases (`leasehold kubeconfig --lock`), but a Role named leasehold:lock:LEASE in the node's --rbac-path has revoked the permission to hold them"
+		return "a Role named leasehold:lock:LEASE in the node's --rbac-path has revoked the Lease permissions that `leasehold kubeconfig --lock` gave this certificate"
 	}
 	names := strings.Join(leases[:min(len(leases), maxLeasesInHint)], ", ")
 	if more := len(leases) - maxLeasesInHint; more > 0 {
@@ -78,8 +78,8 @@ func permissionsHintFor(authorizer auth.Rights, user *auth.User) string {
 	return "this certificate allows reading, creating, updating and patching only these Leases: " + names + "; " + rbacHint
 }
 
-// authorizeCreate checks the create permission for an update or apply of an object that does not exist. The name is known here, so a
-// permission that is restricted to that name is sufficient.
+// authorizeCreate checks the create permission for an update or apply of an object that does not exist. Unlike a POST, such a request has the object's
+// name in its path, so an RBAC rule that is restricted to that name is sufficient.
 func (s *server) authorizeCreate(q *request) error {
 	action := q.action()
 	action.Verb = "create"
@@ -122,8 +122,8 @@ func (r *requestAuthorizer) Ask(user *auth.User, action *auth.Action) (allowed b
 	return r.AskContext(ctx, user, action)
 }
 
-// checkNodeRestriction returns an error if a kubelet writes a Lease other than its own, regardless of its roles. For a create it must be
-// called after decoding the body, which contains the name.
+// checkNodeRestriction returns an error if the user is a kubelet and the named Lease is not its own, whatever roles the kubelet has. For a create it
+// must be called after decoding the body, which contains the name.
 func (q *request) checkNodeRestriction(name, nameInError string) error {
 	if q.user == nil || q.group != coordinationv1.GroupName || q.key.Resource != "leases" {
 		return nil

@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/object"
 )
 
-// maxBody is the largest accepted request body, in bytes.
+// maxBody is the size limit for one request body, in bytes. Config.MaxBodyBytes, in contrast, limits the total for all requests.
 const maxBody = bound.MaxBytes
 
 // readBody reads the body of a write, and then waits for the capacity to process it.
@@ -26,7 +26,7 @@ func (q *request) readBody() error {
 		return errBodyTooLarge
 	}
 	if q.http.ProtoMajor == 1 && q.http.ContentLength != 0 {
-		// Limit the time for reading the body to WriteTimeout, which otherwise covers only the response. net/http resets this for the next request.
+		// Over HTTP/1.1, WriteTimeout covers only the response, so apply it to reading the body too. net/http resets the read deadline for the next request.
 		if server, ok := q.http.Context().Value(http.ServerContextKey).(*http.Server); ok && server.WriteTimeout > 0 {
 			_ = http.NewResponseController(q.out).SetReadDeadline(q.arrived.Add(server.WriteTimeout))
 		}
@@ -34,7 +34,7 @@ func (q *request) readBody() error {
 	q.slot.Idle(slowSender{q})
 	err := q.readBodyBytes()
 	if stillHeld := q.slot.Busy(); !stillHeld || q.extra != nil && !q.extra.bodyMemory.Busy() {
-		if q.bodyRead = true; q.http.ProtoMajor == 1 { // the read was aborted because the client was too slow, so the connection cannot be reused
+		if q.bodyRead = true; q.http.ProtoMajor == 1 { // a pool aborted the read because the client sent too slowly, so the connection cannot be reused
 			q.out.Header()["Connection"] = connectionClose
 		}
 		return errTooManyRequests

@@ -24,7 +24,7 @@ type Config struct {
 	// Authenticator identifies the user of a request. Required.
 	Authenticator Authenticator
 
-	// Reauthenticator re-authenticates open watches and streams, about twice a minute. Nil means Authenticator. Set it if Authenticator
+	// Reauthenticator re-authenticates open watches and streams, about twice a minute. If it is nil, Authenticator is used. Set it if Authenticator
 	// keeps request statistics, which these checks would distort.
 	Reauthenticator Authenticator
 
@@ -38,8 +38,8 @@ type Config struct {
 	// and the self-subject reviews.
 	Rights auth.Rights
 
-	// GarbageCollected reports whether a Kubernetes cluster's garbage collector manages the Leases and LeaseCandidates. If so, its finalizers
-	// (orphan, foregroundDeletion) delay every deletion. If not, they delay only deletions that come through a front proxy. Nil means false.
+	// GarbageCollected reports whether a Kubernetes cluster's garbage collector manages the Leases and LeaseCandidates. If so, the collector's finalizers
+	// (orphan, foregroundDeletion) delay any deletion. If not, they delay only deletions that come through a front proxy. Nil means false.
 	GarbageCollected func() bool
 
 	// Logger receives the state changes that matter to an operator. Requests are logged at Debug. Nil disables logging.
@@ -48,15 +48,15 @@ type Config struct {
 	// Version is the version of this program. /version returns it together with the Kubernetes version.
 	Version string
 
-	// Documents contains prebuilt discovery and OpenAPI documents (discovery.New for Version and discovery.Served), which handlers in one
-	// process can share. If it is nil or CBOR is set, New builds the documents itself, which takes a few milliseconds.
+	// Documents contains prebuilt discovery and OpenAPI documents, so that handlers in one process can share them. Build them by calling discovery.New
+	// with Version and discovery.Served. If Documents is nil or CBOR is set, New builds the documents itself, which takes a few milliseconds.
 	Documents discovery.Documents
 
 	// Metrics is the registry for the handler's metrics; /metrics serves all of it. Nil means a new registry.
 	Metrics *prometheus.Registry
 
-	// CountLeases returns, by namespace, the number of stored Leases and the number of held Leases that have expired (see lease.End). Set it if
-	// the program already scans the Leases at each scrape. The handler does not modify the maps. If it is nil, each scrape decodes all Leases.
+	// CountLeases returns, by namespace, the number of stored Leases and of held Leases that have expired (see lease.End). The handler calls it for each
+	// metrics scrape and does not modify the maps. If it is nil, each scrape decodes all Leases, so set it if you already compute these counts.
 	CountLeases func() (stored, expired map[string]int)
 
 	// Tracer creates the spans of requests for stored objects. Nil disables tracing.
@@ -68,8 +68,8 @@ type Config struct {
 	// Extra contains the endpoints that are not part of the Kubernetes API, by path. Users need permission for the non-resource URL.
 	Extra map[string]Extra
 
-	// Guest reports whether Leasehold is the Lease storage of a Kubernetes cluster, which then owns the namespaces. If so, this API forbids
-	// deleting a namespace, because that would delete Leases that the Kubernetes cluster's clients still hold. Nil means false.
+	// Guest reports whether Leasehold stores the Leases of a Kubernetes cluster. If so, that cluster owns the namespaces, and this API forbids deleting
+	// a namespace, because that would delete Leases that the cluster's clients still hold. Nil means false.
 	Guest func() bool
 
 	// Electing reports whether a Raft election is in progress, so that no other node could serve a client either. During an election, a
@@ -97,16 +97,17 @@ type Config struct {
 	// MaxWatchConnections limits the open watches over HTTP/1.1, each of which needs its own connection. 0 means MaxWatches.
 	MaxWatchConnections int
 
-	// MaxListBytes limits the estimated total memory of the lists, large objects and large watch events that are being sent, in bytes. A
-	// single list that exceeds the limit can still be sent. 0 means DefaultMaxListBytes.
+	// MaxListBytes limits the estimated memory, in bytes, of all lists, large objects and large watch events that are being sent at one time. It is not
+	// a limit per list: a single list that exceeds it can still be sent. 0 means DefaultMaxListBytes.
 	MaxListBytes int64
 
-	// MaxBodyBytes limits the total size of the request bodies in memory that are larger than 4 KiB, in bytes. Headers count too, except
-	// for the first 16 KiB of each request. 0 means DefaultMaxBodyBytes.
+	// MaxBodyBytes limits the memory, in bytes, that the bodies of all requests use together. It is not a limit per request. Bodies of up to 4 KiB do not
+	// count. Headers count too, except for the first 16 KiB of each request. 0 means DefaultMaxBodyBytes.
 	MaxBodyBytes int64
 
-	// MaxWorkBytes limits the total size of the large request bodies that are being decoded or proposed at once. Decoding is expensive: 512 KiB can
-	// grow to 150 MB. A single body may exceed the limit. Users with few large writes may take the total 25% over it. 0 means DefaultMaxWorkBytes.
+	// MaxWorkBytes limits the total size of all large request bodies that are being decoded or proposed at once, because decoding 512 KiB can take 150 MB.
+	// A single larger body is still accepted. An extra 25% is reserved for users with few large writes in progress, so that they need not wait for
+	// other users. 0 means DefaultMaxWorkBytes.
 	MaxWorkBytes int64
 
 	// MaxRenderBytes limits the memory for rendering one list in any encoding except protobuf, in bytes. A larger list fails with an error
@@ -137,9 +138,9 @@ type Config struct {
 const (
 	DefaultMaxInFlight   = 2000
 	DefaultMaxWatches    = 20000
-	DefaultMaxListBytes  = 512 << 20
-	DefaultMaxBodyBytes  = 32 << 20
-	DefaultMaxWorkBytes  = 1 << 20
+	DefaultMaxListBytes  = 512 << 20 // total for all large responses being sent, not a limit per list
+	DefaultMaxBodyBytes  = 32 << 20  // total for all large request bodies in memory, not a limit per request
+	DefaultMaxWorkBytes  = 1 << 20   // total for all large request bodies being decoded or proposed
 	DefaultMaxCacheBytes = 128 << 20
 	DefaultDeadline      = store.DefaultDeadline
 )
@@ -218,7 +219,7 @@ func (c Config) withDefaults() Config {
 
 // Authenticator identifies the user of a request.
 type Authenticator interface {
-	// Authenticate returns the user. It returns nil if the request has no credentials but needs some, and an error if they are invalid.
+	// Authenticate returns the request's user, or an error if the credentials are invalid. It returns nil, nil if required credentials are missing.
 	Authenticate(r *http.Request) (*auth.User, error)
 }
 

@@ -11,12 +11,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// continueToken is the content of a continue token, in kube-apiserver's format. It omits the namespace if the request's path specifies one.
-// A token is valid for the same list on any node.
+// continueToken is the content of a list's continue token, in kube-apiserver's format. A token from one node is valid for the same list on any node.
 type continueToken struct {
 	Version  string `json:"v"`
 	Revision int64  `json:"rv"`    // revision of the first page; -1 to continue at the latest revision
-	Start    string `json:"start"` // the lowest key that the next page may contain, relative to the path's namespace
+	Start    string `json:"start"` // lowest key that the next page may contain, without the namespace if the request's path has one
 }
 
 const (
@@ -55,7 +54,7 @@ func parseContinue(token, namespace string) (after string, revision int64, err e
 	case c.Start == "":
 		return "", 0, errors.New("continue key is not valid: encoded start key empty (version meta.k8s.io/v1)")
 	}
-	// A start key that escapes the path's namespace, such as with "..", could list objects that the user may not read.
+	// Reject a start key with elements such as "..". It could escape the request's namespace and list objects that the user may not read.
 	start := c.Start
 	if !strings.HasPrefix(start, "/") {
 		start = "/" + start

@@ -15,10 +15,10 @@ import (
 // maxGenerateNameAttempts is how many names create tries for one generateName before it reports a conflict.
 const maxGenerateNameAttempts = 8
 
-// errVersionOnCreate results in 500, as in kube-apiserver. A dry run skips this check and echoes the resourceVersion.
+// errVersionOnCreate rejects a new object that has a resourceVersion, with 500 as in kube-apiserver. A dry run accepts and echoes the resourceVersion.
 var errVersionOnCreate = errors.New("resourceVersion should not be set on objects to be created")
 
-// create handles POST. It does not check the name against the local state, which may be stale: the state machine detects duplicates.
+// create handles POST. It leaves detecting a duplicate name to the state machine, because the local state may be stale.
 func (s *server) create(q *request) (*response, error) {
 	options, err := q.writeOptions("CreateOptions")
 	if err != nil {
@@ -70,7 +70,7 @@ var errExists = errors.New("an object with this name already exists")
 
 // insert writes a new object through Raft, or only checks that its name is free in a dry run. It returns errExists if the name is taken.
 func (s *server) insert(q *request, dryRun bool, decision *decide.Next) (*response, error) {
-	if err := q.format.Check(false); err != nil { // check before writing, because the write cannot be undone
+	if err := q.format.Check(false); err != nil { // reject an unacceptable response format now, because the write cannot be undone
 		return nil, err
 	}
 	next := decision.Written
@@ -95,7 +95,7 @@ func (s *server) insert(q *request, dryRun bool, decision *decide.Next) (*respon
 	}
 	result, err := store.Once(ctx, s.store, command)
 	if errors.Is(err, store.ErrRefused) {
-		_ = s.store.WaitRevision(ctx, result.Revision) // lets the caller read the existing object for its error message; best effort
+		_ = s.store.WaitRevision(ctx, result.Revision) // try to catch up, so that create can read the existing object for its error message
 		return nil, errExists
 	}
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 // short for Lease renewals. Config.Deadline still applies to each individual deletion.
 const collectionDeadline = 30 * time.Second
 
-// deadline returns the time by which the response to a write must be sent. If a renewal were acknowledged later, another client might
-// already hold the Lease. So after the deadline the client gets 504 (unknown outcome), even if the write succeeded.
+// deadline returns the time by which the response to a write must be sent. After it the client gets 504 (unknown outcome), even if the write succeeded,
+// because a late success could tell a client that it has renewed a Lease that another client already holds.
 func (s *server) deadline(q *request) time.Time {
 	if q.verb == "deletecollection" {
 		return q.arrived.Add(collectionDeadline)

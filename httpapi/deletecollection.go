@@ -20,8 +20,8 @@ import (
 // collectionWorkers is the number of concurrent deletions per request. Concurrency lets them be batched in the Raft log.
 const collectionWorkers = 16
 
-// unlimitedPageSize is the list limit for a deletecollection that sets none. A list with a limit reads exactly the requested resourceVersion, not a
-// newer one. kube-apiserver always sets a limit here, so this value gives the same semantics while it returns all objects in one page.
+// unlimitedPageSize is the list limit for a deletecollection that sets none. kube-apiserver always lists with a limit here, which makes the list read
+// exactly the requested resourceVersion, not a newer one. A huge limit has the same effect, and still returns all objects in one page.
 const unlimitedPageSize = math.MaxInt64
 
 // deleteCollection individually deletes the objects that a list with the same query returns, and responds with that list, as it was before
@@ -53,7 +53,7 @@ func (s *server) deleteCollection(q *request) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := q.format.Check(true); err != nil { // check before deleting, because the deletions cannot be undone
+	if err := q.format.Check(true); err != nil { // reject an unacceptable response format now, because the deletions cannot be undone
 		return nil, err
 	}
 	resp, err := s.listResponse(q, objects, meta)
@@ -67,7 +67,7 @@ func (s *server) deleteCollection(q *request) (*response, error) {
 	if options.Preconditions != nil { // delete sequentially, so that nothing is deleted after the first failed precondition
 		workers.SetLimit(1)
 	}
-	if estimateMemory(objects...) > maxSmallResponse*int64(len(objects)) { // deleting large objects concurrently would fill the queue of Raft proposals
+	if estimateMemory(objects...) > maxSmallResponse*int64(len(objects)) { // delete large objects sequentially, or they would fill the Raft proposal queue
 		workers.SetLimit(1)
 	}
 	for _, object := range objects {

@@ -38,8 +38,8 @@ func onlyMethod(method string, handler verbHandler) endpoint {
 	}
 }
 
-// healthEndpoint returns the endpoint for a health check path. It accepts any method, from users with permission for the path. Its requests
-// are exempt from the limits, because failing health checks under load would make an overload worse.
+// healthEndpoint returns the endpoint for a health check path. It accepts any HTTP method, but the user needs permission for the path. Health checks
+// are exempt from the concurrency limits, because failing them under load would make an overload worse.
 func healthEndpoint(handler verbHandler) endpoint {
 	return func(info requestInfo, _ *http.Request, _ map[string]string) requestInfo {
 		info.isHealthCheck, info.handler = true, handler

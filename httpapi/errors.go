@@ -96,7 +96,7 @@ func statusOf(err error) *metav1.Status {
 	case errors.Is(err, errTooManyRequests), errors.Is(err, errTooManyWatches), errors.Is(err, errLargeHeader),
 		errors.Is(err, cluster.ErrOverloaded):
 		return failureStatus(http.StatusTooManyRequests, metav1.StatusReasonTooManyRequests, err.Error(), retryAfter(1))
-	case errors.Is(err, errTooManyConnections): // each retry costs a TLS handshake
+	case errors.Is(err, errTooManyConnections): // ask for a longer delay, because each retry costs a TLS handshake
 		return failureStatus(http.StatusTooManyRequests, metav1.StatusReasonTooManyRequests, err.Error(), retryAfter(10))
 	case errors.Is(err, cluster.ErrUnavailable), errors.Is(err, cluster.ErrClosed), errors.Is(err, auth.ErrUndecided):
 		return failureStatus(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, err.Error(), retryAfter(1))
@@ -121,7 +121,7 @@ func isRouterError(err error) bool {
 	return errors.As(err, &unacceptable) && unacceptable.ByRoute || errors.Is(err, patch.ErrUnsupportedType)
 }
 
-// invalidPatchResultStatus returns the Status for a patch that produces an invalid object. The details contain causes, but no kind.
+// invalidPatchResultStatus returns the Status for a patch that produces an invalid object. Status.Details lists the causes, but no object kind.
 func invalidPatchResultStatus(err error) *metav1.Status {
 	var patchErr *patch.Error
 	if !errors.As(err, &patchErr) {
@@ -143,7 +143,7 @@ func badRequest(format string, args ...any) error {
 	return apierrors.NewBadRequest(fmt.Sprintf(format, args...))
 }
 
-// invalidOptions is the error for invalid parameters in a query or in a body of options. kind is for example CreateOptions.
+// invalidOptions returns the error for invalid request options, from the query or the body. kind names the options' type, such as CreateOptions.
 func invalidOptions(kind string, errs field.ErrorList) error {
 	return apierrors.NewInvalid(schema.GroupKind{Group: metav1.GroupName, Kind: kind}, "", errs)
 }

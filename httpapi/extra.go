@@ -45,8 +45,8 @@ func (e Extra) endpoint(info requestInfo, r *http.Request, vars map[string]strin
 }
 
 func serveExtra(handler func(r *http.Request) (any, error), q *request) (*response, error) {
-	// Prevent CSRF: a browser attaches its client certificate even to a form that another site submits. Only Extra endpoints have this
-	// check. On Kubernetes API paths it would reject requests from proxies that forward an Origin header, which kube-apiserver accepts.
+	// Reject cross-origin requests to prevent CSRF: a browser attaches its client certificate even to a form that another site submits. Kubernetes API
+	// paths omit this check, because it would reject proxies that forward an Origin header, and kube-apiserver accepts those.
 	if err := http.NewCrossOriginProtection().Check(q.http); err != nil {
 		return nil, apierrors.NewForbidden(schema.GroupResource{}, "", err)
 	}
@@ -75,7 +75,7 @@ func (e Extra) stream(q *request) (*response, error) {
 	}}, nil
 }
 
-// stallTimeoutWriter has no overall time limit. It fails if ctx is done, or if a single write blocks for stallTimeout.
+// stallTimeoutWriter writes a streamed response with no overall time limit. A write fails if ctx is done, or if it blocks for stallTimeout.
 type stallTimeoutWriter struct {
 	ctx     context.Context
 	out     io.Writer

@@ -8,7 +8,8 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// get returns one object. The read is linearizable without a resourceVersion, local with "0", and otherwise at least as new as the given one.
+// get returns one object. Without a resourceVersion, the read is linearizable. With resourceVersion=0, it uses this node's state, which may be stale.
+// With any other resourceVersion, it uses a state that is at least that new.
 func (s *server) get(q *request) (*response, error) {
 	if wantsExport(q.query) {
 		return nil, badRequest("the export parameter, deprecated since v1.14, is no longer supported")

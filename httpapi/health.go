@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 )
 
-// ElectionHeader is set on a failed /readyz while Config.Electing is true. A load balancer should then keep the node's connections.
+// ElectionHeader is set on a failed /readyz while Config.Electing is true. A load balancer should then keep its connections: no other node is ready either.
 const ElectionHeader = "Leasehold-Election"
 
 // AvoidHeader is set on /readyz if this node may reject clients that other nodes accept. Its value is a short reason. A load
@@ -51,7 +51,7 @@ func (s *server) checkQuorum() error {
 	return nil
 }
 
-// awaitReady returns an error if the node is not ready. During an election it first waits for readiness until the request's deadline.
+// awaitReady returns an error if the node is not ready. During an election it first waits for the election to end, up to the request's deadline.
 func (s *server) awaitReady(q *request) error {
 	err := s.store.Ready()
 	for ; s.isElecting(err) && time.Now().Before(s.deadline(q)); err = s.store.Ready() {
@@ -72,7 +72,7 @@ func (s *server) isElecting(notReady error) bool {
 	return errors.Is(notReady, cluster.ErrUnavailable) && s.config.Electing != nil && s.config.Electing()
 }
 
-// shouldTryOtherNode reports whether this node is not ready, unless the cause is an election: then no other node is ready either.
+// shouldTryOtherNode reports whether this node is not ready while another node might be. It is false during an election, when no node is ready.
 func (s *server) shouldTryOtherNode() bool {
 	err := s.store.Ready()
 	return err != nil && !s.isElecting(err)

@@ -24,8 +24,7 @@ func (s *server) lookup(state *fsm.State, key fsm.Key) *fsm.Object {
 	return nil
 }
 
-// namespaceNames returns the sorted names of all namespaces in state. It seeks from one namespace to the next instead of scanning all
-// objects.
+// namespaceNames returns the sorted names of all namespaces in state. It seeks from one namespace to the next instead of scanning all objects.
 func (s *server) namespaceNames(state *fsm.State) []string {
 	names := slices.Clone(namespace.Founding)
 	for object := range state.Scan(namespace.Resource, "", "") {
@@ -36,7 +35,7 @@ func (s *server) namespaceNames(state *fsm.State) []string {
 			more = false
 			for object := range state.Scan(resource, "", after) {
 				names = append(names, object.Key.Namespace)
-				after, more = object.Key.Namespace+"/\xff", true // sorts after every name
+				after, more = object.Key.Namespace+"/\xff", true // "\xff" sorts after every name, so the next Scan skips the rest of this namespace
 				break
 			}
 		}

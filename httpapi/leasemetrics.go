@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// maxNamespaceSeries limits metric cardinality. Only this many namespaces, the largest, get their own series. The rest share one.
+	// maxNamespaceSeries limits metric cardinality. It is how many namespaces (those with the most Leases) get their own series. The rest share one.
 	maxNamespaceSeries   = 100
 	otherNamespacesLabel = "(others)" // cannot collide with a real namespace name
 )
@@ -31,7 +31,7 @@ type leaseMetrics struct {
 var (
 	objectsDesc = prometheus.NewDesc("apiserver_storage_objects", "Objects stored, by resource.", []string{"resource"}, nil)
 	leasesDesc  = prometheus.NewDesc("leasehold_leases", "Leases stored, by namespace. The 100 largest namespaces have their own series, the others share one.", []string{"namespace"}, nil)
-	expiredDesc = prometheus.NewDesc("leasehold_expired_leases", "Leases whose holder has neither renewed them in time nor released them, by namespace (the same namespaces as leasehold_leases).", []string{"namespace"}, nil)
+	expiredDesc = prometheus.NewDesc("leasehold_expired_leases", "Expired Leases that still name a holder, by namespace. Namespaces are grouped as in leasehold_leases.", []string{"namespace"}, nil)
 )
 
 func newLeaseMetrics(store interface{ State() *fsm.State }, kinds []*decide.Kind, count func() (stored, expired map[string]int)) *leaseMetrics {
@@ -77,7 +77,7 @@ func (m *leaseMetrics) Collect(metrics chan<- prometheus.Metric) {
 	}
 }
 
-// countByDecoding is the default for Config.CountLeases.
+// countByDecoding counts the stored and the expired Leases by namespace, by decoding every Lease. It is used if Config.CountLeases is nil.
 func (m *leaseMetrics) countByDecoding() (stored, expired map[string]int) {
 	stored, expired, now := make(map[string]int), make(map[string]int), wallclock.Now()
 	for object := range m.store.State().Scan("leases", "", "") {

@@ -15,7 +15,7 @@ type LeaseResponse struct {
 	User string
 	// Verb is the RBAC verb, such as get or update.
 	Verb string
-	// Namespace is empty for all namespaces. Name is empty for a collection, and for a create whose body was not read.
+	// Namespace is empty for a request across all namespaces. Name is empty for a request for a collection, and for a create whose body was not read.
 	Namespace, Name string
 	Code            int
 }

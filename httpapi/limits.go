@@ -38,11 +38,11 @@ type limits struct {
 }
 
 const (
-	// maxScrapes limits the concurrent requests for metrics. It is higher than any usual number of scrapers.
+	// maxScrapes limits the concurrent requests for /metrics. It is high enough that normal monitoring does not reach it.
 	maxScrapes = 10
 	// A user with more than heavyUserThreshold concurrent requests (or watches) is a heavy user: even its cheap requests wait for a CPU seat.
 	heavyUserThreshold = 32
-	// maxRepeatedWrites limits one user's concurrent requests that propose more than one command.
+	// maxRepeatedWrites limits the concurrent requests that propose more than one Raft command. As many again are reserved for users with few such requests.
 	maxRepeatedWrites = 4
 )
 
@@ -54,7 +54,7 @@ func newLimits(c *Config) *limits {
 		}, c.Logger),
 	}
 	pool := func(config share.Config) *share.Pool { return share.NewPool(config, l.report) }
-	maxWaiting := max(1, c.MaxInFlight/8) // requests that queue for a later pool count as in flight, so they must not use up MaxInFlight
+	maxWaiting := max(1, c.MaxInFlight/8) // keep the other pools' queues short, because a request that waits there may already hold one of l.slots
 	reclaimAfter, processors := l.queueWait/8, int64(runtime.GOMAXPROCS(0))
 
 	l.slots = pool(share.Config{Name: "requests", Capacity: int64(c.MaxInFlight), MaxWaiting: c.MaxInFlight, ReclaimAfter: reclaimAfter})
@@ -67,7 +67,8 @@ func newLimits(c *Config) *limits {
 		Name: "answers", Capacity: c.MaxListBytes - c.MaxListBytes/8, Reserve: c.MaxListBytes / 8, MaxWaiting: maxWaiting, ReclaimAfter: reclaimAfter,
 	})
 	l.cpuSeats = pool(share.Processors("processors", maxWaiting))
-	// There are many seats per CPU, because seat holders also wait in Go's scheduler. Fewer seats would shrink the Raft batches of a user's renewals.
+	// Allow many seats per CPU, because a seat is also held while its goroutine waits to be scheduled. With fewer seats, fewer of a heavy user's
+	// renewals would be proposed at once, so Raft would batch them less efficiently.
 	l.smallWriteCPUSeats = pool(share.Config{Name: "small-writes", Capacity: heavyUserThreshold * processors, Reserve: 1, Seats: true})
 	l.watchCPUSeats = pool(share.Config{Name: "events", Capacity: max(watchSeatsPerCPU*processors, largeEventCPUSeats), Reserve: largeEventCPUSeats, Seats: true})
 	return l

@@ -24,7 +24,7 @@ func (s *server) list(q *request) (*response, error) {
 		return nil, err
 	}
 	resp, err := s.listResponse(q, objects, meta)
-	if listErr := (*largeListError)(nil); errors.As(err, &listErr) && options.Limit > 0 { // the client paginates, so return a shorter page
+	if listErr := (*largeListError)(nil); errors.As(err, &listErr) && options.Limit > 0 { // too large, but the client paginates: return a shorter page
 		objects = objects[:min(int64(listErr.maxObjects), options.Limit)]
 		revision, _ := strconv.ParseInt(meta.ResourceVersion, 10, 64)
 		meta.Continue = encodeContinue(objects[len(objects)-1].Key.String(), options.selector.namespace, revision)
@@ -56,7 +56,7 @@ func (s *server) readPage(q *request, options *listOptions) (objects []*fsm.Obje
 		maxScanned = state.Count(selector.kind.Resource.Resource, selector.namespace, after)
 	}
 	if selector := &options.selector; selector.labels != nil || selector.fields != nil && selector.kind.Selectable != nil {
-		maxScanned += maxUnthrottledScan // always wait for a CPU seat, because this selector has to read the objects, which may be large
+		maxScanned += maxUnthrottledScan // inflate the count to force a wait for a CPU seat: this selector reads the objects, which may be large
 	}
 	objects, err = q.reserveForList(maxScanned, func() (found []*fsm.Object) {
 		found, meta = s.selectPage(state, after, options)
@@ -69,7 +69,7 @@ func (s *server) readPage(q *request, options *listOptions) (objects []*fsm.Obje
 func (s *server) selectPage(state *fsm.State, after string, options *listOptions) ([]*fsm.Object, metav1.ListMeta) {
 	limit := int(options.Limit)
 	if options.ResourceVersion == "0" {
-		limit = 0 // kube-apiserver serves resourceVersion=0 from its watch cache, which ignores the limit
+		limit = 0 // ignore the limit, as kube-apiserver does when it serves resourceVersion=0 from its watch cache
 	}
 	selector, revision := &options.selector, state.Revision()
 	if seeded.ListTorn && options.Continue != "" {
@@ -84,13 +84,13 @@ func (s *server) selectPage(state *fsm.State, after string, options *listOptions
 		}
 		return objects, meta
 	}
-	if limit <= 0 && selector.matchesAll() && selector.name == "" { // no object needs to be read
+	if limit <= 0 && selector.matchesAll() && selector.name == "" { // fast path: without a limit or a filter, no object needs to be inspected
 		objects = make([]*fsm.Object, 0, state.Count(selector.kind.Resource.Resource, selector.namespace, after))
 		return slices.AppendSeq(objects, state.Scan(selector.kind.Resource.Resource, selector.namespace, after)), meta
 	}
 	last := ""
 	for object := range state.Scan(selector.kind.Resource.Resource, selector.namespace, after) {
-		// The page is full. Return a continue token if any stored object remains, even one that does not match the selector.
+		// If the page is full and another object remains, return a continue token, even if no remaining object matches the selector.
 		if limit > 0 && len(objects) == limit {
 			meta.Continue = encodeContinue(last, selector.namespace, int64(revision))
 			if selector.matchesAll() {
@@ -129,7 +129,7 @@ func (s *server) stateForList(q *request, options *listOptions) (state *fsm.Stat
 	exact := options.ResourceVersionMatch == metav1.ResourceVersionMatchExact ||
 		options.ResourceVersionMatch == "" && options.Limit > 0 && revision > 0
 	switch {
-	case resourceVersion == "", exact && revision == 0: // validation rejects Exact with the resourceVersion "0", but not with "00"
+	case resourceVersion == "", exact && revision == 0: // Exact with "00" passes validation and parses as 0; treat it as no resourceVersion
 		state, err = s.linearizableState()
 	case exact:
 		state, err = s.stateAt(q, revision)

@@ -19,10 +19,10 @@ const (
 	headerTimeout = 10 * time.Second // from the connection's first byte to the end of a request's header
 	idleTimeout   = 90 * time.Second // between two requests; about as long as Go clients keep idle connections
 	maxHeader     = 1 << 20          // bytes
-	maxFrame      = 64 << 10         // bytes; an HTTP/2 connection keeps a buffer for its largest frame
-	maxStreams    = 1000             // concurrent requests on one connection: one process may hold hundreds of watches
+	maxFrame      = 64 << 10         // bytes; kept small because each HTTP/2 connection keeps a buffer as large as its largest frame
+	maxStreams    = 1000             // concurrent requests on one connection; high because one client may hold hundreds of watches
 
-	// streamWindow, in bytes, is a quarter of an HTTP/2 connection's flow-control window, so that one unread body cannot block other streams.
+	// streamWindow is the HTTP/2 flow-control window of a stream, in bytes. It is a quarter of the connection's, so one unread body cannot block other streams.
 	streamWindow = 256 << 10
 
 	// requestTimeout runs from a request's arrival until its body has been read and its response written.
@@ -55,7 +55,7 @@ func NewHTTPServer(handler http.Handler, config *tls.Config, logger hclog.Logger
 		TLSConfig:         config,
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
-		WriteTimeout:      requestTimeout, // over HTTP/2 this resets the stream, which also aborts reading the body
+		WriteTimeout:      requestTimeout, // over HTTP/2 this timeout resets the stream, so it also limits the time to read the body
 		MaxHeaderBytes:    maxHeader,
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams:      maxStreams,

@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// listNamespaces lists the stored and implicit namespaces. It accepts the same parameters as list.
+// listNamespaces lists all namespaces, including the implicit ones, which have no stored Namespace object. It accepts the same parameters as list.
 func (s *server) listNamespaces(q *request) (*response, error) {
 	options, err := s.namespaceOptions(q)
 	if err != nil {
@@ -32,7 +32,7 @@ func (s *server) listNamespaces(q *request) (*response, error) {
 	return s.listResponse(q, objects, meta)
 }
 
-// selectNamespacePage is the equivalent of selectPage for namespaces.
+// selectNamespacePage returns one page of the matching namespaces whose names sort after the name in after, and the list metadata for that page.
 func (s *server) selectNamespacePage(state *fsm.State, after string, options *listOptions) ([]*fsm.Object, metav1.ListMeta) {
 	limit := int(options.Limit)
 	if options.ResourceVersion == "0" {
@@ -74,7 +74,6 @@ func (s *server) namespaceOptions(q *request) (*listOptions, error) {
 	})
 }
 
-// matchesNamespace reports whether a stored or implicit namespace matches the selector.
 func (s *selector) matchesNamespace(o *fsm.Object) bool {
 	return (s.name == "" || s.name == o.Key.Name) &&
 		(s.fields == nil || s.fields.Matches(fields.Set{"metadata.name": o.Key.Name, "status.phase": s.phase(o)})) &&

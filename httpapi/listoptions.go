@@ -75,7 +75,7 @@ func (o *listOptions) revision() (uint64, error) { return parseVersion(o.Resourc
 type selector struct {
 	kind      *decide.Kind
 	namespace string                 // from the path; "" for all namespaces
-	name      string                 // required by the field selector or the path; "" for any name
+	name      string                 // the only name that can match, taken from the field selector or the path; "" for any name
 	fields    fields.Selector        // nil when there is none
 	labels    labelselector.Selector // nil when there is none
 	shard     *shard.Selector        // nil when there is none
@@ -113,7 +113,7 @@ func (s *selector) matchesObject(object *fsm.Object) bool {
 		(s.fields == nil || s.kind.Selectable == nil || s.matchesFields(object))
 }
 
-// A label selector with at most this many requirements is matched against the encoded labels. Larger selectors decode them into a map first.
+// A label selector with at most this many requirements reads the labels in their encoded form. For a larger selector, they are first decoded into a map.
 const maxRequirementsWithoutDecoding = 8
 
 func (s *selector) matchesLabels(object *fsm.Object) bool {
@@ -137,11 +137,11 @@ func (s *selector) shardInfo() *metav1.ShardInfo {
 	return &metav1.ShardInfo{Selector: s.shard.String()}
 }
 
-// A shardSelector longer than this many bytes (about six hash ranges) is expensive to parse, so the request first waits for a CPU seat.
+// A shardSelector longer than this many bytes (about six hash ranges) is expensive to parse, so the request first waits for a CPU seat (a turn to do
+// CPU-intensive work).
 const maxUnthrottledShardSelector = 512
 
-// parseShard parses a query's shardSelector. It returns nil if text is empty or ShardedListAndWatch is off. An invalid selector results in
-// 500, as in kube-apiserver.
+// parseShard parses a query's shardSelector. It returns nil if text is empty or ShardedListAndWatch is off. An invalid one gets 500, as in kube-apiserver.
 func (s *server) parseShard(q *request, text string) (*shard.Selector, error) {
 	if text == "" || !s.config.ShardedListAndWatch {
 		return nil, nil
@@ -151,7 +151,7 @@ func (s *server) parseShard(q *request, text string) (*shard.Selector, error) {
 			return nil, err
 		}
 		q.extra.cpuSeat.ReleaseAfter(requestTimeout)
-		if q.isWrite { // a deletecollection keeps the CPU seat, because it decodes its body next
+		if q.isWrite { // the write is a deletecollection, which decodes its body next, so keep the CPU seat a little longer
 			defer q.extra.cpuSeat.ReleaseAfter(q.limits.queueWait / 4)
 		} else {
 			defer q.releaseSeat()

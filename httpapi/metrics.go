@@ -62,7 +62,7 @@ func isRegistered(err error) bool {
 	return registered
 }
 
-// observe logs a completed request and records its metrics.
+// observe logs a completed request and records its metrics. It also reports a request for Leases to Config.Responded.
 func (s *server) observe(q *request, w *recordingWriter) {
 	elapsed := time.Since(q.arrived)
 	if s.logger.IsDebug() {

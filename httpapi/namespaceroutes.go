@@ -39,7 +39,7 @@ func (s *server) deleteNamespace(q *request) (*response, error) {
 		return nil, apierrors.NewForbidden(q.kind.Resource, q.key.Name, errors.New("this namespace may not be deleted"))
 	case s.config.Guest != nil && s.config.Guest():
 		return nil, apierrors.NewForbidden(q.kind.Resource, q.key.Name,
-			errors.New("the namespace belongs to the Kubernetes cluster that stores its Leases here (--etcd-listen): delete it through kube-apiserver"))
+			errors.New("the namespace belongs to the Kubernetes cluster that uses Leasehold as its Lease store: delete it through kube-apiserver"))
 	}
 	return s.delete(q)
 }
@@ -57,7 +57,6 @@ func (s *server) namespaceSubresourceEndpoint(k *decide.Kind, methods ...string)
 	}
 }
 
-// namespaceCollectionEndpoint returns the endpoint for creating, listing and watching namespaces.
 func (s *server) namespaceCollectionEndpoint(k *decide.Kind) endpoint {
 	return func(info requestInfo, r *http.Request, _ map[string]string) requestInfo {
 		info = info.withResource(k, nil)

@@ -12,7 +12,7 @@ type responseFormat struct {
 	encodings  media.Encodings // the encodings that the server supports
 	accept     string          // the Accept header
 	pretty     bool            // the query or the User-Agent asks for indentation
-	include    media.Include   // content of a Table's rows
+	include    media.Include   // how much of each object a Table's rows include (the includeObject parameter)
 	includeErr error           // the error from parsing the includeObject parameter
 }
 
@@ -33,14 +33,14 @@ func (f responseFormat) checkStream() error {
 	return f.encodings.CheckStream(f.Accepted)
 }
 
-// withoutConversion returns the format with the same encoding but without conversion to a Table or to metadata only, for encoding a Status.
+// withoutConversion returns f with its shape reset to the whole object. Use it to encode a Status, which has no Table or metadata-only form.
 func (f responseFormat) withoutConversion() responseFormat {
 	f.Accepted = media.Accepted{Encoding: f.Encoding, Pretty: f.Pretty}
 	return f
 }
 
-// negotiate chooses the response format from the Accept header. On an error, the returned format is the one to report the error in. Only
-// resource paths are negotiated here: discovery does its own negotiation, and all other paths have a fixed format.
+// negotiate chooses the response format from the Accept header. If it fails, it still returns a format, in which the caller can send the error. Only resource
+// paths are negotiated here: discovery does its own negotiation, and all other paths have a fixed format.
 func negotiate(q *request) (responseFormat, error) {
 	f := responseFormat{encodings: q.encodings, accept: strings.Join(q.http.Header["Accept"], ",")}
 	query := q.http.URL.RawQuery

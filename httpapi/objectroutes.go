@@ -51,7 +51,6 @@ func (s *server) collectionEndpoint(k *decide.Kind) endpoint {
 	}
 }
 
-// allNamespacesEndpoint returns the endpoint for the objects in all namespaces.
 func (s *server) allNamespacesEndpoint(k *decide.Kind) endpoint {
 	return func(info requestInfo, r *http.Request, vars map[string]string) requestInfo {
 		info = info.withResource(k, vars)

@@ -48,7 +48,7 @@ func (s *server) patch(q *request) (*response, error) {
 // patchTypes are the patch types that need no feature gate.
 var patchTypes = []types.PatchType{types.JSONPatchType, types.MergePatchType, types.StrategicMergePatchType, types.ApplyYAMLPatchType}
 
-// patchType returns the patch type that the Content-Type names. There is no default.
+// patchType returns the patch type that the Content-Type header names. A missing or unsupported type is an error.
 func (s *server) patchType(q *request) (types.PatchType, error) {
 	contentType, _, _ := strings.Cut(q.http.Header.Get("Content-Type"), ";")
 	if patchType := types.PatchType(contentType); slices.Contains(s.patchTypes, patchType) {

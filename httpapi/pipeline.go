@@ -33,7 +33,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		s.respondError(out, q, err)
 		if q.canceledInQueue {
-			out.code = 499 // nginx's "client closed request", for metrics and logs: a 429 or 504 would count as the server's failure
+			out.code = 499 // record 499 (nginx's "client closed request") in metrics and logs, where the 429 or 504 would look like a server failure
 		}
 		return
 	}
@@ -43,7 +43,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.respond(out, q, resp)
 }
 
-// handle authenticates, authorizes and admits the request, and then runs its handler.
+// handle authenticates and authorizes the request, applies the concurrency and memory limits, and then runs its handler.
 func (s *server) handle(q *request) (*response, error) {
 	// Negotiate first, because errors also use the requested format. A negotiation error is reported only after authorization.
 	var negotiateErr error
@@ -51,7 +51,7 @@ func (s *server) handle(q *request) (*response, error) {
 	var err error
 	q.identity, err = s.authenticate(q)
 	if err := q.parseQuery(); err != nil {
-		return nil, err // takes precedence over an authentication error
+		return nil, err // an invalid query is reported even if authentication failed too
 	}
 	if err != nil {
 		return nil, err
@@ -77,7 +77,7 @@ func (s *server) handle(q *request) (*response, error) {
 		return nil, err
 	}
 	if q.verb == "watch" {
-		// A node that is not ready may be behind without knowing it, and a watch on it could stay stale indefinitely.
+		// Start a watch only on a ready node. A node that is not ready may be behind without knowing it, so the watch could miss new changes indefinitely.
 		if err := s.awaitReady(q); err != nil {
 			return nil, err
 		}

@@ -15,8 +15,8 @@ import (
 // really write, and a deletecollection with a selector would delete everything.
 const maxParameters = 10000
 
-// parseQuery parses the query into q.query. The timeout parameter has no effect, because the server's own deadlines apply, but an invalid
-// value is an error for every path and every verb except watch.
+// parseQuery parses the query into q.query. The value of the timeout parameter is never used, because the server's own deadlines apply. Even so, any request
+// other than a watch gets 400 if that value is invalid.
 func (q *request) parseQuery() error {
 	if q.http.URL.RawQuery == "" {
 		return nil
@@ -61,7 +61,7 @@ func (q *request) writeOptions(kind string) (*metav1.PatchOptions, error) {
 	return options, nil
 }
 
-// mediaType returns the media type of the body without its parameters; empty if the header is invalid.
+// mediaType returns the Content-Type header without parameters such as charset, or "" if the media type is missing or invalid.
 func (q *request) mediaType() string {
 	contentType := q.http.Header.Get("Content-Type")
 	if contentType == "application/json" {

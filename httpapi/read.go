@@ -70,13 +70,13 @@ func (s *server) stateAt(q *request, revision uint64) (*fsm.State, error) {
 	if _, err := s.stateNotOlderThan(q.context(), revision); err != nil {
 		return nil, err
 	}
-	if err := q.acquireSeat(); err != nil { // rebuilding an old state from the history is CPU-intensive
+	if err := q.acquireSeat(); err != nil { // wait for a turn on the CPU, because rebuilding an old state from the history is expensive
 		return nil, err
 	}
 	return store.At(q.context(), s.store, revision)
 }
 
-// revisionTooLargeError returns the error for a revision that was not reached in time: this node lags, or the revision is from another cluster.
+// revisionTooLargeError returns the error for a revision that this node did not reach in time, because it lags or the revision is from another cluster.
 func revisionTooLargeError(revision, current uint64) error {
 	err := apierrors.NewTimeoutError(fmt.Sprintf("Too large resource version: %d, current: %d", revision, current), 1)
 	err.ErrStatus.Details.Causes = []metav1.StatusCause{{

@@ -85,7 +85,6 @@ func (s *server) renderJSONList(kind *decide.Kind, f responseFormat, objects []*
 	return kind.JSONList(&meta, items)
 }
 
-// renderList renders stored objects as a list in any format.
 func (s *server) renderList(kind *decide.Kind, f responseFormat, objects []*fsm.Object, meta metav1.ListMeta) ([]byte, error) {
 	if err := f.Check(true); err != nil {
 		return nil, err
@@ -147,7 +146,7 @@ func renderUnstored(kind *decide.Kind, f responseFormat, value object.Object) ([
 	return f.Convert(rendered.JSON())
 }
 
-// listMeta returns the list metadata for this format. Only a list of whole objects includes ShardInfo.
+// listMeta returns meta without its ShardInfo if the response is a Table or metadata only. Only a list of whole objects includes ShardInfo.
 func (f responseFormat) listMeta(meta metav1.ListMeta) metav1.ListMeta {
 	if f.Shape != media.Whole {
 		meta.ShardInfo = nil
@@ -181,8 +180,8 @@ func (f responseFormat) memoryPerJSONByte() int64 {
 	return 1
 }
 
-// renderItems returns the JSON of a list's objects, or an error as soon as the list would exceed Config.MaxRenderBytes. The stored size
-// cannot predict this, because JSON escapes some characters as six bytes.
+// renderItems returns the JSON of a list's objects, or an error as soon as the list would exceed Config.MaxRenderBytes. The limit cannot be checked in advance
+// from the objects' stored sizes, because JSON escapes some characters as six bytes.
 func (s *server) renderItems(kind *decide.Kind, f responseFormat, objects []*fsm.Object) ([]media.Rendered, error) {
 	items, bytes := make([]media.Rendered, len(objects)), int64(0)
 	for i, object := range objects {

@@ -14,7 +14,7 @@ import (
 // garbage collection than it saves.
 //
 // Above the size limit the oldest entries are evicted, and are rendered again if needed. The JSON of a kubelet's Lease is about 650 bytes, so
-// 100,000 Leases that have all been listed take 65 MB. An evicted entry still takes 48 bytes.
+// 100,000 Leases that have all been listed take 65 MB. An evicted entry stays attached to its object, and still takes 48 bytes.
 type jsonCache struct {
 	limit func() int // in bytes
 
@@ -35,8 +35,8 @@ type jsonCacheEntry struct {
 	json atomic.Pointer[media.Rendered]
 }
 
-// get returns the JSON of an object, from the cache if possible. It bypasses the cache for a temporary object that is not in the store
-// (Created == 0), and for a kind that is served by converting another kind's stored objects (kind.View), whose JSON has different fields.
+// get returns the JSON of an object, from the cache if possible. Two cases bypass the cache. A temporary object (Created == 0) is not in the store, so no other
+// request can reuse its JSON. A view (kind.View) converts another kind's stored objects, so its JSON differs from the cached JSON.
 func (c *jsonCache) get(kind *decide.Kind, stored *fsm.Object) (media.Rendered, error) {
 	if stored.Created == 0 || kind.View {
 		return kind.Stored(stored).Render()

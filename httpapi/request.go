@@ -17,8 +17,8 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
-// request is the parsed state of one HTTP request. Each part is set by the function that its comment names, and does not change afterwards.
-// Handlers modify only auditInfo, admission and warnings.
+// request is the parsed state of one HTTP request. A field marked "set by" does not change after that step of the pipeline. Handlers modify only auditInfo,
+// admission and warnings.
 type request struct {
 	http      *http.Request
 	out       *recordingWriter
@@ -62,7 +62,7 @@ type requestInfo struct {
 	supported     bool // the path exists and supports the HTTP method
 	isWrite       bool // the verb may modify stored objects
 	noTable       bool // the resource cannot be returned as a Table
-	isHealthCheck bool // exempt from the limits
+	isHealthCheck bool // a health check, which is exempt from the concurrency limits
 	isScrape      bool // a request for /metrics, which has its own limit
 	isUIFile      bool // a static file of the web UI, which needs no permission
 	handler       verbHandler
@@ -72,7 +72,7 @@ type requestInfo struct {
 type identity struct {
 	authenticated    *auth.User // the user that the credentials identify; nil without credentials
 	user             *auth.User // the user to authorize: the impersonated user if there is one, otherwise the authenticated user
-	anonymous        bool       // authenticated is nil or system:anonymous
+	anonymous        bool       // true if the authenticated field is nil or is the user system:anonymous
 	rejectedCertName string     // the common name of a client certificate that was rejected only because it is revoked or expired
 
 	webSocketProtocols []string // a watch's Sec-WebSocket-Protocol header, saved before authentication removes the token from it
@@ -82,7 +82,7 @@ type identity struct {
 type authzResult int
 
 const (
-	authzUndecided authzResult = iota // rejected before authorization, or for missing credentials
+	authzUndecided authzResult = iota // the request failed before authorization, or authorization found that it has no credentials
 	authzForbidden                    // the user, who may be anonymous, was not granted permission
 	authzAllowed
 )
@@ -92,7 +92,7 @@ type auditInfo struct {
 	id           string         // also sent in the Audit-Id response header; "" until auditID is called
 	errorStatus  *metav1.Status // the Status of an error response
 	responseName string         // name of the object in the response
-	renewal      bool           // a write has only renewed a Lease; set only with Config.AuditOmitsRenewals
+	renewal      bool           // the write only renewed a Lease; always false unless Config.AuditOmitsRenewals is set
 	panicked     bool           // the handler panicked, because of a bug or to abort the response
 
 	name, uid, resourceVersion string // from the metadata of the object in the request body
@@ -113,7 +113,6 @@ func (q *request) isApply() bool {
 	return strings.HasPrefix(q.http.Header.Get("Content-Type"), "application/apply-patch+")
 }
 
-// mutates reports whether kube-apiserver counts a verb as mutating.
 func mutates(verb string) bool {
 	switch verb {
 	case "create", "update", "patch", "delete", "deletecollection":

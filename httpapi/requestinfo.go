@@ -12,8 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// A request is authorized before the server reveals whether its resource and method exist. So a request that matches no route also needs a
-// resource, a name and a verb. This file derives them from the path and the method, following Kubernetes' conventions.
+// A request is authorized before the server reveals whether its resource and method exist. So even a request that matches no route needs a resource, a name and
+// a verb to authorize. This file derives them from the path and the method, following Kubernetes' conventions.
 
 // inferResource fills in the resource for a path that matches no route. A resource path is /api/VERSION or /apis/GROUP/VERSION, followed by
 // [namespaces/NAMESPACE/]RESOURCE[/NAME[/SUBRESOURCE...]]. Other paths have no resource.
@@ -95,7 +95,7 @@ func wantsWatch(u *url.URL) bool {
 	return len(values) > 0 && !slices.Contains([]string{"false", "0"}, strings.ToLower(values[0]))
 }
 
-// selectedName returns the object name to authorize. For a list or a watch this is the name that its field selector requires, if any.
+// selectedName returns the object name to authorize. For a list or a watch with the field selector metadata.name=NAME, that is NAME.
 func (q *request) selectedName() string {
 	if q.key.Name != "" || q.verb != "list" && q.verb != "watch" || !strings.Contains(q.http.URL.RawQuery, "fieldSelector") {
 		return q.key.Name

@@ -37,7 +37,7 @@ type requestSeries struct {
 	size       prometheus.Observer
 }
 
-// requestLabels are the labels that all metrics of requests have.
+// requestLabels are the names of the labels that all request metrics share.
 var requestLabels = []string{"verb", "group", "version", "resource", "subresource", "scope", "component"}
 
 func newRequestMetrics() *requestMetrics {
@@ -75,8 +75,8 @@ func (m *requestMetrics) collectors() []prometheus.Collector {
 	return []prometheus.Collector{m.requests, m.terminated, m.duration, m.sli, m.size}
 }
 
-// initLeaseSeries exports the common series for Lease requests with the value 0. Recording rules add these series up to compute an error
-// budget, and in PromQL such a sum has no result if one of its series is missing.
+// initLeaseSeries creates the series for common Lease requests at startup, with the value 0. Recording rules add these series up to compute an error budget,
+// and in PromQL such a sum has no result if one of its series is missing.
 func (m *requestMetrics) initLeaseSeries() {
 	leases := labels{group: coordinationv1.GroupName, version: coordinationv1.SchemeGroupVersion.Version, resource: "leases"}
 	for _, combination := range []struct {
@@ -142,7 +142,7 @@ func (l labels) values() []string {
 
 func (q *request) labels(code int) labels {
 	key := labels{code: code, verb: "other"}
-	// Discovery paths accept any method, including made-up ones, which must not become label values.
+	// Use the verb "other" for unusual methods on non-resource paths. Discovery accepts any method, so clients could otherwise invent label values.
 	if q.supported && (q.key.Resource != "" || q.http.Method == http.MethodGet || q.http.Method == http.MethodHead) {
 		key.verb = q.verb
 		if q.verb == "patch" && q.isApply() {

@@ -35,7 +35,7 @@ type response struct {
 	// stream writes a response of unknown length. It runs on the request's goroutine.
 	stream func(w http.ResponseWriter)
 
-	// longRunning is like stream, but has no time limit. It must return when ctx is done, which also happens if the client loses access.
+	// longRunning is like stream, but has no time limit. It must return when ctx is done: the request has ended, or the client is no longer authorized.
 	longRunning func(ctx context.Context, w http.ResponseWriter)
 
 	// header is added to the standard headers.
@@ -49,8 +49,8 @@ func textResponse(code int, body string) *response {
 	return &response{code: code, document: []byte(body), documentType: "text/plain; charset=utf-8"}
 }
 
-// respond writes a response. For a write, it checks the deadline again just before sending: if the process was suspended in between, a
-// client could otherwise be told that it renewed a Lease that has expired since.
+// respond writes a response. For a write, it checks the deadline again just before sending. Without this check, a process that was suspended after the commit
+// could tell a client that it renewed a Lease that has expired since.
 func (s *server) respond(w *recordingWriter, q *request, resp *response) {
 	if resp.stream != nil {
 		q.setStandardHeaders(w.Header())
@@ -95,7 +95,7 @@ func (s *server) respondError(w *recordingWriter, q *request, err error) {
 		resp.header.Set("Retry-After", strconv.Itoa(int(status.Details.RetryAfterSeconds)))
 	}
 	if status.Code >= http.StatusServiceUnavailable && s.shouldTryOtherNode() {
-		resp.header["Connection"] = connectionClose // the client's next connection may reach another node
+		resp.header["Connection"] = connectionClose // make the client reconnect, so that it may reach another node
 	}
 	if status.Reason == "Forbidden" {
 		resp.header.Set("X-Content-Type-Options", "nosniff")
@@ -142,7 +142,7 @@ func send(w *recordingWriter, q *request, resp *response, contentType string, bo
 	q.startSending()
 	w.WriteHeader(resp.code)
 	bulk.Expect(q.http, size)
-	_ = body.Stream(w) // fails when the client is gone
+	_ = body.Stream(w) // an error means that the client is gone, so there is nobody to report it to
 }
 
 // setStandardHeaders sets the headers that every response has. These include kube-apiserver's API Priority and Fairness headers, with a
@@ -170,9 +170,9 @@ func (q *request) allWarnings() []string {
 	return append([]string{q.kind.Warning}, q.warnings...)
 }
 
-// connectionClose is the value of "Connection: close". Over HTTP/2, net/http does not send the header, but closes the connection once its
-// streams have finished. Clients without valid credentials get it, because they could otherwise flood one connection with cheap requests.
-// Legitimate clients simply reconnect.
+// connectionClose is the value of "Connection: close". Over HTTP/2, net/http does not send the header, but closes the connection once its streams have
+// finished. Responses to anonymous HTTP/2 clients set this header, so that such a client cannot flood one connection with cheap requests. Legitimate clients
+// simply reconnect.
 var connectionClose = []string{"close"}
 
 var cacheControlNoCache = []string{"no-cache, private"}

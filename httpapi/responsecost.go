@@ -6,7 +6,8 @@ import (
 )
 
 const (
-	// maxSmallResponse is the largest estimated size, in bytes, of a response that needs no CPU seat and does not count against Config.MaxListBytes.
+	// A response with an estimated size of at most maxSmallResponse bytes is cheap. It needs no CPU seat (a turn to do CPU-intensive work), and does not count
+	// against Config.MaxListBytes, the total memory for all responses.
 	maxSmallResponse = 32 << 10
 	// maxUnthrottledScan is the number of objects that a list may scan without a CPU seat.
 	maxUnthrottledScan = 16
@@ -20,7 +21,7 @@ func estimateMemory(objects ...*fsm.Object) (bytes int64) {
 	return bytes
 }
 
-// estimateMemory returns roughly how many bytes of memory a response with these objects needs in the format f. YAML, for example, needs more.
+// estimateMemory scales the result of the function estimateMemory for a format that needs more memory, such as YAML.
 func (f responseFormat) estimateMemory(objects ...*fsm.Object) int64 {
 	return estimateMemory(objects...) * max(1, f.memoryPerJSONByte()/3)
 }
@@ -58,7 +59,7 @@ func (q *request) reserveForList(maxScanned int, find func() []*fsm.Object) ([]*
 	return q.withCPUSeatHeld(find), nil
 }
 
-// withCPUSeatHeld runs find, which must not block, and keeps the request's CPU seat from expiring in the meantime.
+// withCPUSeatHeld runs find, which must not block. It postpones the automatic release of the request's CPU seat while find runs.
 func (q *request) withCPUSeatHeld(find func() []*fsm.Object) []*fsm.Object {
 	if tickets := q.extra; tickets != nil {
 		tickets.cpuSeat.ReleaseAfter(requestTimeout)

@@ -88,7 +88,6 @@ func selfSubjectReview(q *request, _ object.Object, _ string) (object.Object, er
 	return result, nil
 }
 
-// selfSubjectAccessReview evaluates whether the user may perform one action.
 func (s *server) selfSubjectAccessReview(q *request, submitted object.Object, manager string) (object.Object, error) {
 	accessReview := submitted.(*authorizationv1.SelfSubjectAccessReview)
 	if err := review.Fits(accessReview); err != nil {

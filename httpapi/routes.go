@@ -23,7 +23,7 @@ type routes struct {
 	endpoints map[string]endpoint
 }
 
-// newRoutes registers all paths. API paths may have a trailing slash. A double slash matches only where it is registered. Routing uses the
+// newRoutes registers all paths. API paths may have a trailing slash. A double slash is not collapsed into one. Routing uses the
 // percent-decoded path, as in kube-apiserver, so %2F separates segments like a slash.
 func (s *server) newRoutes(documents discovery.Documents, kinds []*decide.Kind, namespaces decide.NamespaceKinds) *routes {
 	table := &routes{router: mux.NewRouter().SkipClean(true), endpoints: make(map[string]endpoint)}
@@ -39,7 +39,7 @@ func (s *server) newRoutes(documents discovery.Documents, kinds []*decide.Kind, 
 		table.add(root+"/"+k.Resource.Resource, s.allNamespacesEndpoint(k))
 		// Generated clients send /namespaces//leases if the namespace is "", as list_namespaced_lease("") does in Python.
 		table.add(root+"/namespaces//"+k.Resource.Resource, s.allNamespacesEndpoint(k))
-		table.add(root+"/namespaces//"+k.Resource.Resource+"/{name}", s.objectEndpoint(k)) // responds with 400
+		table.add(root+"/namespaces//"+k.Resource.Resource+"/{name}", s.objectEndpoint(k)) // responds with 400, because a single object needs a namespace
 
 		// The deprecated /watch/ paths, which some hand-written clients still use.
 		table.add(root+"/watch"+collection+"/{name}", s.legacyWatchEndpoint(k))
@@ -78,7 +78,6 @@ func (table *routes) addExactly(path string, e endpoint) {
 	table.router.Path(path).Name(path)
 }
 
-// find routes a request by its path and method.
 func (table *routes) find(r *http.Request) requestInfo {
 	info := requestInfo{verb: strings.ToLower(r.Method)}
 	if match := new(mux.RouteMatch); table.router.Match(r, match) {
@@ -113,7 +112,7 @@ func (s *server) indexEndpoint(documents discovery.Documents) endpoint {
 	}
 }
 
-// fromBrowser reports whether a request is a browser navigation. Accepting text/html is not enough: Java's HttpURLConnection does by default.
+// fromBrowser reports whether a request is a browser navigation. It checks for more than text/html, which Java's HttpURLConnection also accepts by default.
 func fromBrowser(r *http.Request) bool {
 	accept := strings.ReplaceAll(r.Header.Get("Accept"), " ", "")
 	return r.Method == http.MethodGet && (accept == "text/html" || strings.HasPrefix(accept, "text/html,application/xhtml+xml"))

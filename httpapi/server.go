@@ -30,7 +30,7 @@ type server struct {
 	patchTypes []types.PatchType
 
 	jsonCache       jsonCache
-	wasReady        atomic.Bool      // the store has been ready at least once; set by readiness
+	wasReady        atomic.Bool      // the store has been ready at least once; set by the readiness method
 	revokedLogLimit rate.Sometimes   // rate-limits the warning about revoked certificates
 	follower        *follow.Follower // dispatches changes to watches; unrelated to a Raft follower
 }

@@ -32,7 +32,8 @@ func NewWriter(node Store, manager string) (*Writer, error) {
 // ErrRefused means that a write was rejected because the state that it was based on has changed. Nothing was written.
 var ErrRefused = store.ErrRefused
 
-// NewQuota returns a storage quota of limit bytes. Renewals, changes of holder and deletes are exempt. A node's servers should share one Quota.
+// NewQuota returns a storage quota of limit bytes. Lease renewals, changes of a Lease's holder and deletes are exempt. All API servers in one node should share
+// one Quota.
 func NewQuota(node store.Node, limit int64) *store.Quota {
 	return store.NewQuota(node, limit, decide.Spared)
 }

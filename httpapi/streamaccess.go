@@ -18,7 +18,7 @@ const abortGracePeriod = 8 * time.Second
 // webSocketProtocolHeader can carry a WebSocket client's bearer token. Authentication removes the token from the header.
 const webSocketProtocolHeader = "Sec-Websocket-Protocol"
 
-// streamAccess terminates a long-running response once its request would get 401 or 403.
+// streamAccess periodically repeats the access checks for a long-running response, and ends the response once the same request would get 401 or 403.
 type streamAccess struct {
 	server *server
 	q      *request
@@ -27,7 +27,7 @@ type streamAccess struct {
 	cancel context.CancelFunc
 
 	mu         sync.Mutex  // guards the fields below
-	done       bool        // the ResponseWriter must no longer be used
+	done       bool        // the response has ended, so the ResponseWriter must no longer be used
 	abortTimer *time.Timer // nil while the stream is authorized
 }
 
@@ -42,8 +42,8 @@ func (s *server) runWhileAuthorized(q *request, run func(context.Context)) {
 
 // recheckAccess reports whether the stream is still authorized. If not, it starts to terminate the stream.
 //
-// It closes the stream cleanly if it can. client-go then resumes the watch, whereas it would relist all objects after an ERROR event, an
-// HTTP/2 stream reset or a 401.
+// The stream is closed cleanly if possible, so that client-go resumes the watch. After an ERROR event, an HTTP/2 stream reset or a 401, client-go would list
+// all objects again.
 func (a *streamAccess) recheckAccess() bool {
 	err := a.check()
 	if err == nil || errors.Is(err, auth.ErrUndecided) {
@@ -107,7 +107,7 @@ func (a *streamAccess) finish() {
 	defer a.mu.Unlock()
 	a.done = true
 	if a.abortTimer != nil && a.abortTimer.Stop() {
-		_ = http.NewResponseController(a.q.out).SetWriteDeadline(time.Now().Add(closeTimeout)) // net/http still has to write the end of the body
+		_ = http.NewResponseController(a.q.out).SetWriteDeadline(time.Now().Add(closeTimeout)) // limit the time for net/http to end the body
 	}
 }
 
@@ -116,7 +116,7 @@ type recheckAuthorizer struct {
 	ctx context.Context
 }
 
-// Ask implements auth.Delegating.
+// Ask implements auth.Delegating. It uses r.ctx, so that a call to a remote authorizer is canceled with the recheck.
 func (r recheckAuthorizer) Ask(user *auth.User, action *auth.Action) (allowed bool, reason string, err error) {
 	return r.AskContext(r.ctx, user, action)
 }

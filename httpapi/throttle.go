@@ -26,13 +26,13 @@ func (q *request) delayRejection() {
 	}
 }
 
-// slowSender wraps a request whose client is still sending the body. A share.Pool can abort the request to reclaim its slot or memory.
+// slowSender wraps a request whose client is still sending the body, so that a share.Pool can abort it and give its reservation to another user.
 type slowSender struct{ *request }
 
 // Abort makes reading the body fail. The client then gets 429.
 func (s slowSender) Abort() { _ = http.NewResponseController(s.out).SetReadDeadline(time.Now()) }
 
-// slowReader wraps an open watch, or a request whose client is still reading the response. A share.Pool can abort it to reclaim its slot or memory.
+// slowReader is like slowSender, but for an open watch or a request whose client is still reading the response.
 type slowReader struct{ *request }
 
 // connKey is the key of a request's net.Conn in its context.

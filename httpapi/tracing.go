@@ -10,8 +10,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// startSpan starts a span at the request's arrival time, or returns nil if the request is not traced. It must be called only after
-// authorization, because a traceparent header can force sampling.
+// startSpan starts a span at the request's arrival time, or returns nil if the request is not traced. It must be called only after authorization, so that an
+// unauthorized client cannot force sampling with a traceparent header.
 func (s *server) startSpan(q *request) trace.Span {
 	if s.config.Tracer == nil || q.kind == nil || !q.supported || q.verb == "watch" {
 		return nil

@@ -6,8 +6,8 @@ import (
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
 )
 
-// update replaces an object, or creates it if it does not exist. A replacement must carry the resourceVersion that it is based on. For a
-// creation the resourceVersion is ignored, but a uid causes a conflict.
+// update replaces an object, or creates it if it does not exist. A replacement must carry the resourceVersion that it is based on. If the object does not
+// exist, a resourceVersion in the body is ignored, but a uid in the body causes a conflict error.
 func (s *server) update(q *request) (*response, error) {
 	options, err := q.writeOptions("UpdateOptions")
 	if err != nil {

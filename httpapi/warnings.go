@@ -28,7 +28,7 @@ func warningHeaders(warnings []string) []string {
 	return recorder.headers
 }
 
-// warningLines splits a warning of the YAML decoder that covers several lines.
+// warningLines splits a multi-line warning from the YAML decoder into one warning per line. It returns any other warning whole.
 func warningLines(warning string) []string {
 	for _, prefix := range []string{"yaml: unmarshal errors:\n", "error converting YAML to JSON: yaml: unmarshal errors:\n"} {
 		if rest, ok := strings.CutPrefix(warning, prefix); ok {
@@ -45,7 +45,7 @@ func warningLines(warning string) []string {
 // warningRecorder accumulates Warning header values within the limits above.
 type warningRecorder struct {
 	headers    []string
-	texts      []string // untruncated
+	texts      []string // the original texts, kept so that headers can be rebuilt when truncation starts
 	seen       map[string]bool
 	runes      int  // total length of the texts in headers
 	truncating bool // maxTotalWarningRunes was exceeded, so all texts are truncated
@@ -73,7 +73,7 @@ func (r *warningRecorder) write(text string) {
 	}
 	header, err := utilnet.NewWarningHeader(warningCode, "-", text)
 	if err != nil {
-		return // control characters, or not UTF-8
+		return // drop a text that has control characters or is not UTF-8
 	}
 	r.headers = append(r.headers, header)
 	r.runes += utf8.RuneCountInString(text)

@@ -21,8 +21,8 @@ import (
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 
-// watch is one open watch, which runs on its request's goroutine. It has no event queue, only a position in the shared history. If the
-// client falls so far behind that this position is compacted, the watch terminates with 410 (Expired).
+// watch is one open watch, which runs on its request's goroutine. It has no event queue, only a position in the history of changes that all watches share. If
+// the client falls so far behind that this position is compacted, the watch terminates with 410 (Expired).
 type watch struct {
 	server        *server
 	interest      follow.Interest // the keys whose changes wake this watch
@@ -43,8 +43,8 @@ type watch struct {
 	buffer       []byte // encoded events (frames) that have not been written yet
 	frames       int    // number of frames in buffer
 	eventsSent   prometheus.Counter
-	pooledBuffer *[]byte // the backing slice of buffer, to be returned to the sync.Pool; nil while the watch is idle
-	flushed      bool    // everything written has been flushed, the header included
+	pooledBuffer *[]byte // the slice borrowed from the buffers pool for buffer; nil while the watch is idle
+	flushed      bool    // everything written so far, including the HTTP response header, has been flushed
 }
 
 // eventWriter converts the store's objects and changes into watch events, and appends them to the watch's buffer.
@@ -56,7 +56,7 @@ type eventWriter interface {
 
 // watchTransport sends a watch's frames (encoded events) to the client, over plain HTTP or a WebSocket.
 type watchTransport interface {
-	// write writes complete frames. If oneFramePerWrite returns true, it must be called with exactly one.
+	// write writes complete frames. If oneFramePerWrite returns true, each call must pass exactly one frame.
 	write(accepted media.Accepted, frames []byte) error
 	oneFramePerWrite() bool
 	flush() error
@@ -68,7 +68,7 @@ const (
 	// A watch without timeoutSeconds lasts a random time of one to two times minWatchTimeout, so that clients do not all reconnect at once.
 	minWatchTimeout = 30 * time.Minute
 
-	firstBookmarkDelay = time.Second // after the watch starts
+	firstBookmarkDelay = time.Second // time from the initial events to the first periodic bookmark
 	bookmarkInterval   = time.Minute
 	lastBookmarkMargin = 2 * time.Second // the last bookmark is sent this long before the timeout
 
@@ -102,8 +102,8 @@ func (s *server) newWatch(q *request, options *listOptions, interest follow.Inte
 	}
 }
 
-// prepare determines the starting revision and returns the streaming response. If the resourceVersion is unset or 0, the watch first sends
-// the existing objects. sendInitialEvents, if set, overrides this default for any resourceVersion.
+// prepare determines the starting revision and returns the streaming response. By default, the watch first sends the existing objects only if the
+// resourceVersion is unset or 0. The sendInitialEvents parameter turns this on or off for any resourceVersion.
 func (w *watch) prepare(q *request, options *listOptions) (*response, error) {
 	s := w.server
 	revision, err := options.revision()
@@ -111,7 +111,7 @@ func (w *watch) prepare(q *request, options *listOptions) (*response, error) {
 		return nil, err
 	}
 	select {
-	case <-s.store.Serving():
+	case <-s.store.Serving(): // the channel is closed when the node stops serving watches
 		return nil, fmt.Errorf("%w: %v", cluster.ErrUnavailable, s.store.Ready())
 	default:
 	}
@@ -156,7 +156,7 @@ func (w *watch) prepare(q *request, options *listOptions) (*response, error) {
 	return &response{code: http.StatusOK, longRunning: func(ctx context.Context, out http.ResponseWriter) { w.serve(ctx, q, out, initial) }}, nil
 }
 
-// watchTimeout returns how long a watch lasts. seconds is the client's timeout, nil or 0 for none.
+// watchTimeout returns how long a watch lasts. seconds is the client's timeoutSeconds. If it is nil or 0, the server chooses a random timeout.
 func watchTimeout(seconds *int64) time.Duration {
 	if seconds != nil && *seconds != 0 {
 		return time.Duration(max(*seconds, 0)) * time.Second
@@ -164,7 +164,6 @@ func watchTimeout(seconds *int64) time.Duration {
 	return minWatchTimeout + rand.N(minWatchTimeout)
 }
 
-// serve streams the response until the watch terminates.
 func (w *watch) serve(ctx context.Context, q *request, out http.ResponseWriter, initial *watchStart) {
 	openWatches := w.server.metrics.watches.WithLabelValues("WATCH", q.group, q.version, q.key.Resource, "", q.scope(), "apiserver")
 	openWatches.Inc()
@@ -194,7 +193,7 @@ func (w *watch) run(ctx context.Context, out watchTransport, initial *watchStart
 		return
 	}
 	state := initial.state
-	initial.state = nil // otherwise all objects of that state would stay in memory for the lifetime of the watch
+	initial.state = nil // drop the reference, so that the watch does not keep this whole state in memory until it ends
 	if state != nil && w.writeInitialEvents(state) != nil || w.flush() != nil {
 		return
 	}
@@ -277,8 +276,8 @@ func (w *watch) catchUp() error {
 	}
 }
 
-// sendPeriodicBookmark sends the revision up to which the client has received all events, if it asked for bookmarks. A watch that starts at
-// a future revision gets no bookmark until this node has reached that revision.
+// sendPeriodicBookmark sends a bookmark if the client asked for bookmarks. Its revision is the one up to which the client has received all events. A watch that
+// starts at a future revision gets no bookmark until this node has reached that revision.
 func (w *watch) sendPeriodicBookmark() error {
 	if !w.bookmarks {
 		return nil

@@ -10,14 +10,15 @@ import (
 const (
 	// maxUnthrottledSteps is how many objects or changes a watch may process after it wakes up before it must wait for a CPU seat.
 	maxUnthrottledSteps = 1024
-	// watchSeatsPerCPU is how many watches per CPU may run at once. It is above 1 because a running watch often waits for its connection.
+	// A CPU seat is a turn to use the CPU. watchSeatsPerCPU is how many seats watches share per CPU. It is above 1 because a watch often waits for I/O.
 	watchSeatsPerCPU = 4
-	// largeEventCPUSeats is how many CPU seats a watch needs to encode a large event, which occupies a whole CPU. This leaves some CPUs for other work.
+	// largeEventCPUSeats is how many CPU seats a watch needs to encode a large event. Encoding keeps one CPU busy, which equals 4 seats. Charging 6 leaves
+	// about a third of the CPUs free for other work.
 	largeEventCPUSeats = 6
 )
 
-// watchThrottle limits how many watches use the CPU at once. One change can wake thousands of watches, which would delay Lease renewals in
-// Go's scheduler. A watch waits for a CPU seat without a timeout. If the history is compacted past its revision meanwhile, it gets 410.
+// watchThrottle limits how many watches use the CPU at once. One change can wake thousands of watches, which would delay Lease renewals in Go's scheduler.
+// Waiting for a CPU seat has no timeout, but a watch gets 410 if its next change is compacted while it waits.
 type watchThrottle struct {
 	request *request
 	ctx     context.Context // canceled when the watch terminates
@@ -35,7 +36,7 @@ func (t *watchThrottle) step() error {
 	return t.acquireSeats(1)
 }
 
-// acquireSeats releases any CPU seats held and waits for the given number. They are released automatically after a few milliseconds.
+// acquireSeats releases the CPU seats that the watch holds, and waits for cpuSeats new ones. These are released automatically after a few milliseconds.
 func (t *watchThrottle) acquireSeats(cpuSeats int64) error {
 	t.cpuSeat.Release()
 	if err := t.request.limits.watchCPUSeats.Take(t.ctx, &t.cpuSeat, share.Claim{User: t.request.fairShareUser(), Weight: cpuSeats}); err != nil {

@@ -11,7 +11,6 @@ import (
 // objectEventWriter is the eventWriter for all kinds except namespaces.
 type objectEventWriter struct{ *watch }
 
-// writeState writes an ADDED event for each matching object in state.
 func (w objectEventWriter) writeState(state *fsm.State) error {
 	writeIfMatches := func(object *fsm.Object) error {
 		if err := w.throttle.step(); err != nil {
@@ -61,7 +60,7 @@ func (w objectEventWriter) writeEvent(event *fsm.Event) error {
 	return nil
 }
 
-// writeObject buffers an event for a stored object in the client's format. If that format is valid only for lists, the watch terminates.
+// writeObject buffers an event for a stored object. It fails, which ends the watch, if the client's format can represent only lists.
 func (w objectEventWriter) writeObject(event string, stored *fsm.Object) error {
 	if err := w.format.Check(false); err != nil {
 		return err

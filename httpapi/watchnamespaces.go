@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/httpapi/namespace"
 )
 
-// watchNamespaces streams the changes to namespaces. An implicit namespace is ADDED when its first object is created, and
-// DELETED when its last object is deleted.
+// watchNamespaces streams the changes to namespaces. An implicit namespace (one without a stored Namespace object) is ADDED when its first object is created,
+// and DELETED when its last object is deleted.
 func (s *server) watchNamespaces(q *request) (*response, error) {
 	options, err := s.namespaceOptions(q)
 	if err != nil {
@@ -118,13 +118,13 @@ func (n namespaceState) afterEvent(event *fsm.Event, isNamespacedObject bool) na
 	return n
 }
 
-// writeChange writes the events for a namespace that changed from previous to next, taking the selector into account. Either may be nil.
+// writeChange writes the events for a namespace that changed from previous to next, subject to the selector. nil means that the namespace does not exist.
 func (w *namespaceEventWriter) writeChange(previous, next *fsm.Object, revision uint64) error {
 	matchedBefore, matches := previous != nil && w.selector.matchesNamespace(previous), next != nil && w.selector.matchesNamespace(next)
 	switch {
 	case matchedBefore && matches && decide.IsImplied(next):
-		// The Namespace object was deleted, but the namespace still exists because an object was just created in it. Send DELETED, for clients that
-		// wait for the deletion, and then ADDED. A watch that resumes from the DELETED event's revision receives both events again.
+		// The Namespace object was deleted, but the namespace still exists because an object was just created in it. Send DELETED, for clients that wait for
+		// the deletion, and then ADDED. DELETED carries revision-1, so that a watch that resumes from it gets both events again instead of missing ADDED.
 		if err := w.writeObject(media.EventDeleted, withRevision(previous, revision-1)); err != nil {
 			return err
 		}

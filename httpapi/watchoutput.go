@@ -22,7 +22,7 @@ func (s httpTransport) write(_ media.Accepted, frames []byte) error {
 func (s httpTransport) oneFramePerWrite() bool { return false }
 func (s httpTransport) flush() error           { return s.control.Flush() }
 
-// abort makes a blocked write time out. Setting a deadline before every write instead would cost more than the write itself.
+// abort makes a blocked write time out. Writes have no deadline of their own, because setting one would cost more than the write itself.
 func (s httpTransport) abort() { _ = s.control.SetWriteDeadline(time.Now()) }
 
 // maxBufferedBytes is the buffer size at which a watch writes without waiting for more events. It bounds the memory that a stalled client
@@ -44,7 +44,7 @@ func (w *watch) frameBuffer() []byte {
 	return w.buffer
 }
 
-// commitFrame takes the result of appending one frame to frameBuffer. It writes the buffer if it is full or the transport needs single frames.
+// commitFrame saves buffer, which is frameBuffer() plus one frame. It writes the buffer out if it is full, or if the transport takes one frame per write.
 func (w *watch) commitFrame(buffer []byte) error {
 	w.buffer = buffer
 	w.frames++

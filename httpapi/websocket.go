@@ -29,7 +29,7 @@ func isWebSocket(r *http.Request) bool {
 // closeTimeout limits how long closing a watch may block on the client.
 const closeTimeout = time.Second
 
-// serveWebSocket upgrades the connection and runs a watch over it. A request without an Origin header, which every browser sends, gets 403.
+// serveWebSocket upgrades the connection and runs a watch over it. The upgrade fails with 403 unless the request has an Origin header, as browser requests do.
 // The context passed to run is canceled when the client closes the connection. Messages from the client are ignored.
 func serveWebSocket(ctx context.Context, q *request, out http.ResponseWriter, run func(ctx context.Context, out watchTransport)) {
 	if w, ok := out.(*recordingWriter); ok {

@@ -39,7 +39,7 @@ func withUIFileCount(ctx context.Context) context.Context {
 	return context.WithValue(ctx, uiFileCountKey{}, new(atomic.Int64))
 }
 
-// withinUIFileLimit reports whether this is a request for a web UI file within the connection's maxUIFilesPerConn. It counts the request.
+// withinUIFileLimit reports whether q is for a web UI file and its connection is still below maxUIFilesPerConn. Each call for a UI file adds to that count.
 func (q *request) withinUIFileLimit() bool {
 	count, ok := q.context().Value(uiFileCountKey{}).(*atomic.Int64)
 	return q.isUIFile && ok && count.Add(1) < maxUIFilesPerConn

@@ -29,7 +29,7 @@ import (
 func (s *server) write(q *request, dryRun bool, decideNext func(current *fsm.Object) (decide.Next, error)) (*response, error) {
 	var (
 		proposed bool        // an earlier attempt proposed a command, which failed with a conflict
-		limitErr error       // once a limit has rejected the request, later attempts do not queue again
+		limitErr error       // set once a concurrency or memory limit rejects the request, so that later attempts fail without queuing again
 		replaced *fsm.Object // the version of the object that the last attempt was based on
 	)
 	next, stored, err := s.commit(s.commandContext(q), q.key, dryRun, func(current *fsm.Object) (decide.Next, error) {
@@ -82,7 +82,7 @@ func (s *server) commit(ctx context.Context, key fsm.Key, dryRun bool, decideNex
 	return next, stored, err
 }
 
-// writtenObject builds the object that a command stored, for the response. It leaves Created at 0, which keeps the object out of the jsonCache.
+// writtenObject builds a copy of the object that a command stored, for the response. It leaves Created at 0, which keeps the copy out of the jsonCache.
 func writtenObject(command *fsm.Command, result fsm.Result) *fsm.Object {
 	return &fsm.Object{Key: command.Key, UID: command.UID, Revision: result.Revision, Data: command.Object}
 }
@@ -122,7 +122,7 @@ func deletedStatus(kind *decide.Kind, object *fsm.Object) *metav1.Status {
 	}
 }
 
-// changeAuthor returns the field manager, the time and the origin of the request's change.
+// changeAuthor describes who makes the change: the field manager, the time, and whether a Kubernetes cluster forwarded it or garbage-collects the object.
 func (s *server) changeAuthor(q *request, manager string) decide.By {
 	author := decide.By{Manager: manager, Now: wallclock.Now()}
 	switch {

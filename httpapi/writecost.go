@@ -12,7 +12,8 @@ import (
 // worstCaseBodySize is the size of the smallest body that can need the maximum memory to decode (about 150 MB, see package bound).
 const worstCaseBodySize = 512 << 10
 
-// reserveForWrite waits for the capacity to process size bytes of a request body or a stored object, including a CPU seat if one is needed.
+// reserveForWrite waits until the limits allow processing size bytes of a request body or a stored object. For a small write, only a user with many concurrent
+// requests has to wait.
 func (q *request) reserveForWrite(size int64) error {
 	switch {
 	case size > share.Small || q.extra != nil && q.extra.largeWrite.Held():
@@ -27,7 +28,7 @@ func (q *request) reserveForWrite(size int64) error {
 
 func (q *request) reserveForLargeWrite(size int64) error {
 	tickets := q.extraTickets()
-	// This runs first for the body and then for the stored object. Their sizes are usually similar, so reserve again only if the size has doubled.
+	// A write calls this function for its body, then for the stored object. Their sizes are usually similar, so reserve again only if the size has doubled.
 	if size > 2*tickets.largeWriteBytes {
 		q.releaseSeat()
 		tickets.repeatedWrite.Release()
@@ -69,8 +70,8 @@ func (q *request) reserveRepeatedWrite() error {
 	return q.acquire(q.limits.repeatedWrites, ticket, 1)
 }
 
-// bodyWeight returns how many bytes a body counts against the limits. A short body counts as worstCaseBodySize if decoding can expand it,
-// through YAML aliases or JSON patch copy operations. A \u escape counts too, because it could hide the word "copy".
+// bodyWeight returns how many bytes a body counts against the limits. A short body counts as worstCaseBodySize if decoding can expand it, through YAML aliases
+// or JSON patch copy operations. So does a JSON patch with a \u escape, which could hide the word "copy".
 func bodyWeight(body []byte, contentType string) int64 {
 	has := func(text string) bool { return bytes.Contains(body, []byte(text)) }
 	switch contentType = strings.ToLower(contentType); {

@@ -97,7 +97,7 @@ func Control(ctx context.Context, bug Bug, seed uint64, base Spec, options Optio
 	}
 	spec = bug.spec(base)
 	spec.Seed, spec.Nemesis, spec.Ending = seed, bug.Hides, 0
-	return requireUnbroken(ctx, spec, options, "the control run with the bug "+bug.Name+" and only faults that should not expose it ("+strings.Join(bug.Hides, ", ")+")")
+	return requireUnbroken(ctx, spec, options, "the control run for the bug "+bug.Name+" (with faults that should not expose it: "+strings.Join(bug.Hides, ", ")+")")
 }
 
 // requireUnbroken returns an error if a run breaks a guarantee.

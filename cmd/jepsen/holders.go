@@ -16,16 +16,16 @@ import (
 // addHolders adds the flags of the workload holders.
 func (f *runFlags) addHolders(c *cobra.Command) {
 	h, flags := &f.spec.Holders, c.Flags()
-	flags.StringVar(&h.APIServer, "kube-apiserver", "", "for --workload holders: path of a kube-apiserver binary; clients then use kube-apiserver, which stores Leases in the cluster under test (needs --etcd)")
-	flags.StringVar(&h.Etcd, "etcd", "", "for --workload holders: path of the etcd binary; etcd stores kube-apiserver's resources other than Leases (with --lease-store etcd, Leases too)")
+	flags.StringVar(&h.APIServer, "kube-apiserver", "", "for --workload holders: kube-apiserver binary to run between the clients and the cluster under test; needs --etcd")
+	flags.StringVar(&h.Etcd, "etcd", "", "for --workload holders: path of the etcd binary that kube-apiserver needs; etcd stores Leases only with --lease-store etcd")
 	flags.StringVar(&h.Store, "lease-store", "", "for --workload holders: where --kube-apiserver stores Leases; one of leasehold or etcd (default leasehold)")
 	flags.StringVar(&h.HAProxy, "haproxy", "", "with --lease-store etcd: path of an HAProxy binary. HAProxy runs in front of the etcd members; if --hosts is set, it runs in front of the kube-apiservers instead")
-	flags.StringVar(&h.DirectElectors, "direct-electors", "", "for --workload holders: path of bin/electors (from \"make electors\"); adds leader-election clients that use package leaselock and connect directly to the nodes")
+	flags.StringVar(&h.DirectElectors, "direct-electors", "", "for --workload holders: path of bin/electors (from \"make electors\"); adds leader-election clients that connect directly to the nodes, using the Go package leaselock")
 	flags.IntVar(&h.Hosts, "hosts", 0, "for --workload holders: also simulate this many kubelet-like hosts, each renewing a 40 s Lease over its own connection; the hosts and the servers run on separate CPUs")
 	flags.BoolVar(&h.HostsWatch, "hosts-watch", true, "with --hosts: each host also watches its Lease")
 	flags.IntVar(&h.EagerPercent, "ignore-retry-after", 50, "with --hosts: the percentage of hosts that ignore Retry-After")
 	flags.IntVar(&h.PacketLoss, "packet-loss", 0, "for --workload holders: the percentage of packets that the leader-lossy and follower-lossy faults drop (default 10 to 30, chosen at random for each fault)")
-	flags.Int64Var(&h.FloodBytes, "flood-bytes", 300_000_000, "for --workload holders: maximum total size, in bytes, of the Leases that the flood-creates fault creates; each node needs several times this size in memory")
+	flags.Int64Var(&h.FloodBytes, "flood-bytes", 300_000_000, "for --workload holders: maximum bytes of Leases that the fault \"flood-creates\" writes; each node needs several times as much memory")
 }
 
 // completeHolders sets the defaults of the workload holders, and finds its programs.

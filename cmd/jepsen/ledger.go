@@ -53,7 +53,7 @@ func checkLedger(path string) error {
 		return fmt.Errorf("--ledger: %w", err)
 	}
 	if jepsen.NewEntry("", time.Time{}, 0).Dirty {
-		fmt.Fprintf(os.Stderr, "%s will omit this run because jepsen was built with uncommitted changes. Commit them, including the ledger files, and rebuild.\n", ledger.Page)
+		fmt.Fprintf(os.Stderr, "%s will omit this run because jepsen was built with uncommitted changes. Commit all changes, including the ledger files, and rebuild.\n", ledger.Page)
 	}
 	return nil
 }

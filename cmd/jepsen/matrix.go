@@ -43,7 +43,7 @@ func matrixCommand() *cobra.Command {
 	}
 	f.add(command)
 	flags := command.Flags()
-	flags.DurationVar(&m.Budget, "budget", 2*time.Hour, "how long to keep starting runs")
+	flags.DurationVar(&m.Budget, "budget", 2*time.Hour, "time after which no new run is started")
 	flags.BoolVar(&keepGoing, "keep-going", false, "continue after a run that violated a guarantee or could not be checked")
 	flags.StringSliceVar(&m.Workloads, "workload", jepsen.Workloads(), "workloads to cycle through")
 	flags.StringSliceVar(&m.Singles, "nemesis", nil, "kinds of faults to cycle through (default all)")

@@ -33,7 +33,7 @@ func minimizeCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "smallest failing configuration after %d runs: workload %s, faults %s, %d clients, entries %v of the original fault schedule\n", m.Runs, strings.Join(m.Spec.Workloads, ","),
+			fmt.Fprintf(cmd.OutOrStdout(), "smallest failing configuration after %d runs: workload %s, faults %s, %d clients, using only entries %v of the original fault schedule\n", m.Runs, strings.Join(m.Spec.Workloads, ","),
 				strings.Join(m.Spec.Faults(), ","), m.Spec.Clients, m.Spec.Only)
 			return printOutcome(cmd, m.Outcome)
 		},

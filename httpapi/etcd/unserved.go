@@ -17,7 +17,7 @@ const useKubectl = "change Leases with kubectl, through kube-apiserver or Leaseh
 var instead = map[string]string{
 	"Put":           useKubectl,
 	"DeleteRange":   useKubectl,
-	"MemberList":    "run `leasehold cluster members`; instead of etcdctl's --cluster flag, list all nodes in --endpoints",
+	"MemberList":    "run `leasehold cluster members`. If you used etcdctl's --cluster flag, list all nodes in --endpoints instead",
 	"MemberAdd":     "run `leasehold cluster add`",
 	"MemberRemove":  "run `leasehold cluster remove`",
 	"MemberPromote": "run `leasehold cluster promote`",

@@ -96,7 +96,7 @@ func prepareFor(ctx context.Context, node Node, data []byte) error {
 	}
 	err := levels.RaiseLevel(ctx, fsm.LevelMove)
 	if errors.Is(err, cluster.ErrRefused) {
-		return status.Errorf(codes.FailedPrecondition, "storing the first object of API version %.40q requires all Leasehold members to be upgraded and running: %v", version, err)
+		return status.Errorf(codes.FailedPrecondition, "cannot store API version %.40q until all Leasehold members are upgraded and running: %v", version, err)
 	}
 	return err
 }

@@ -48,7 +48,7 @@ func judgeCoordination(l *log) Result {
 		}
 	}
 	if len(perKey) > 0 && calm == 0 {
-		r.note(Invalid, "validity", between(0, l.h.End), "coordinated leader election was not checked: the run had no period of more than %s without faults or changes to a Lease's candidates", length(int64(l.options.Coordination)))
+		r.note(Invalid, "validity", between(0, l.h.End), "coordinated leader election was not checked: the run never went more than %s without a fault or a change of candidates", length(int64(l.options.Coordination)))
 	}
 	r.result.Note = english.Number(calm) + " stable periods (no faults, same LeaseCandidates) were checked"
 	return r.done()
@@ -84,7 +84,7 @@ func (c *coordinated) judgeVersions(events []*history.Event) {
 		c.result.Checked++
 		if !e.prev.exists() || e.prev.Holder != e.Holder {
 			if s := c.settled(events, e.Holder, e.seen); s != nil && s.Type == history.Leave {
-				c.broke("C4", between(s.Standing.At, e.seen, e.line, s.Index).about(c.key), "a stopped candidate was elected: %q became the holder of Lease %s in revision %d, %s after it had stopped", e.Holder, c.key, e.Revision, length(e.seen-s.Standing.At))
+				c.broke("C4", between(s.Standing.At, e.seen, e.line, s.Index).about(c.key), "a stopped candidate was elected: %q became the holder of Lease %s in revision %d, although it had stopped %s earlier", e.Holder, c.key, e.Revision, length(e.seen-s.Standing.At))
 				continue
 			}
 		}

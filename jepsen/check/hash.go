@@ -54,7 +54,7 @@ func judgeHashes(l *log) Result {
 			r.broke("D5", proof, "%s did not respond after all faults were healed: %s", e.Node, s.Error)
 		case a.Error != "" || i == 0:
 		case s.Epoch != a.Epoch:
-			r.broke("D4", proof, "replicas differ after all faults were healed: the last states of %s and %s are from different clusters, one before and one after a restore from backup", e.Node, final[0].Node)
+			r.broke("D4", proof, "replicas differ after all faults were healed: %s and %s ended up in different clusters, the original and the one restored from a backup", e.Node, final[0].Node)
 		case s.Revision != a.Revision:
 			r.broke("D4", proof, "replicas did not converge after all faults were healed: %s is at revision %d but %s is at %d", e.Node, s.Revision, final[0].Node, a.Revision)
 		case s.Hash != a.Hash && s.HashIndex == a.HashIndex && s.Hash != "" && a.Hash != "" && !reported[logPosition{s.Epoch, s.HashIndex}]:

@@ -183,7 +183,7 @@ func (j *holdersJudge) judgeRun(promised int) {
 			}
 		}
 		if 2*idle >= all {
-			j.invalid("too few faults tested the Lease holders: only %d of the %d faults of kind %s did (one reason: %s)", all-idle, all, kind, reason)
+			j.invalid("too few faults tested the Lease holders: only %d of the %d faults of kind %s were effective (one reason: %s)", all-idle, all, kind, reason)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func judgeIdentities(l *log) Result {
 		holders[lease.Holder] = lease.Name
 	}
 	if living := len(l.faults.nodes); renewed != living || others > l.options.Down {
-		r.broke("I1", proof, "each of the %d running nodes%s should renew exactly one server identity Lease, but %d such Leases exist and %d were renewed within %.0f s",
+		r.broke("I1", proof, "each of the %d running nodes%s should renew exactly one server identity Lease, but there are %d such Leases, of which %d were renewed within %.0f s",
 			living, down(l.options.Down), len(last.Census.Leases), renewed, float64(last.Time-healed.Time)/1e9)
 	}
 	r.result.Note = fmt.Sprintf("%d server identity Leases found", len(last.Census.Leases))

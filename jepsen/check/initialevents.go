@@ -74,7 +74,7 @@ func (w *watchCheck) judgeInitial(changes []history.Arrival) bool {
 		return false
 	}
 	if known := w.knownBefore(s.Invoked); s.Request.Initial && s.Request.Revision == "" && known > w.start {
-		w.broke("W8", proof, "stale initial events: %s got the state at revision %d, although clients had seen revision %d before the watch was requested at %s", w.name, w.start, known, seconds(s.Invoked))
+		w.broke("W8", proof, "stale initial events: %s got the state at revision %d, although clients had already seen revision %d when the watch was requested at %s", w.name, w.start, known, seconds(s.Invoked))
 		return false
 	}
 	shown := make(map[string]bool)
@@ -88,7 +88,7 @@ func (w *watchCheck) judgeInitial(changes []history.Arrival) bool {
 			return false
 		}
 		if !w.scope.matches(e) || !w.scope.contains(key) || e.Key != key || e.object.at(w.start) != e {
-			w.wrongEvent("W8", c, "wrong initial event (the watched objects at revision %d do not include this version)", w.start)
+			w.wrongEvent("W8", c, "wrong initial event (it does not match the state at revision %d)", w.start)
 			return false
 		}
 		shown[key] = true

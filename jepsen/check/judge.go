@@ -93,7 +93,7 @@ func (r *Report) summary() string {
 	sentence := fmt.Sprintf("no guarantee was broken in %s successful operations (%s acknowledged writes) and %s watch events",
 		english.Number(c["operations.ok"]), english.Number(c["writes.acked"]), english.Number(c["events"]))
 	if c["holders"] > 0 {
-		sentence = fmt.Sprintf("no Lease was lost by %s with client-go's default timing, in %s renewals", english.Count(c["holders"], "elector"), english.Number(c["writes.acked"]))
+		sentence = fmt.Sprintf("no Lease was lost by %s with client-go's default timing (%s renewals)", english.Count(c["holders"], "elector"), english.Number(c["writes.acked"]))
 	}
 	if c["hand-overs"] > 0 {
 		sentence = fmt.Sprintf("no two commands ran under one lock at the same time in %s (%s of them without a fault), and %s", english.Count(c["hand-overs"], "lock handover"), english.Number(c["hand-overs.clean"]), sentence)

@@ -184,7 +184,7 @@ func (c *linearizability) notFoundSince(op *operation) {
 	c.result.Checked++
 	if _, ok := explain(op, since, func(s state) bool { return s.revision == 0 }); !ok {
 		e := op.object.at(since)
-		c.broke("O5", op.proof(e.line), "404 for an existing object: %s requested revision %d or newer. At that revision %s, and it was not deleted between then and the response", op, since, describeState(e))
+		c.broke("O5", op.proof(e.line), "404 for an existing object: %s requested revision %d or newer. At that revision %s, and it still existed when the response arrived", op, since, describeState(e))
 	}
 }
 

@@ -66,7 +66,7 @@ func (r *reporter) judgeOutages(acks []int64, unserved []*operation) {
 			}
 		}
 		if failed > 0 {
-			r.broke("D5", between(from, to), "no write was acknowledged for %s starting at %s, although a majority of nodes had no fault. The cluster must recover within %s, but %d writes to fault-free nodes failed after that deadline",
+			r.broke("D5", between(from, to), "no write was acknowledged for %s starting at %s, although a majority of nodes had no fault. After the %s allowed for recovery, %d writes to fault-free nodes still failed",
 				length(to-from), seconds(from), r.options.Recovery, failed)
 		}
 	}

@@ -104,7 +104,7 @@ func (w *watchCheck) judgeType(c history.Arrival, e *entry) {
 	case e.prev == nil && (!now || e.object.foreign || e.writer == nil):
 		return // the object may have existed before the history began
 	case !before && !now:
-		w.wrongEvent("W5", c, "watch event for an object that does not match the label selector (group %q) before or after the change", w.scope.group)
+		w.wrongEvent("W5", c, "watch event for an object that matches the label selector (group %q) neither before nor after the change", w.scope.group)
 		return
 	case !before:
 		want = "ADDED"

@@ -107,12 +107,12 @@ func (b *logBuilder) inferDeleter(e *entry, deletes []*operation) {
 func (b *logBuilder) failedWithEffect(op *operation, e *entry) {
 	proof := between(op.Invoked, e.seen, e.line, op.Index).about(e.Key)
 	if op.Answer != nil && op.Answer.RetryAfter && !e.deleted {
-		b.broke("A3", proof, "a write that was reported as safe to retry took effect: %s %s (the response had Retry-After), but created %s", op, op.outcome(), e)
+		b.broke("A3", proof, "a write that was reported as safe to retry took effect: %s %s with a Retry-After header, but created %s", op, op.outcome(), e)
 		return
 	}
 	b.broke("A2", proof, "a failed write took effect: %s %s, but created %s", op, op.outcome(), e)
 	if code := op.Refusal(); code == 404 || code == 409 || code == 422 {
-		b.broke("A4", proof, "a write was executed twice, probably because a node forwarded it twice: one copy of %s %s, and the other created %s", op, op.outcome(), e.name())
+		b.broke("A4", proof, "a write was executed twice, probably because a node forwarded it twice: one attempt (%s) %s, and the other created %s", op, op.outcome(), e.name())
 	}
 }
 

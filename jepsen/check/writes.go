@@ -67,7 +67,7 @@ func (r *reporter) judgeContent(e *entry) {
 		}
 	}
 	if e.Group != want.Group || e.Holder != want.Holder || e.Transitions != want.Transitions {
-		r.broke(writeGuarantees[op.F], op.proof(), "wrong content was stored: %s should have stored group label %q, holder %q and leaseTransitions %d, but revision %d has %q, %q and %d",
+		r.broke(writeGuarantees[op.F], op.proof(), "wrong content was stored: %s should have stored group label %q, holder %q and leaseTransitions %d, but revision %d has group label %q, holder %q and leaseTransitions %d",
 			op, want.Group, want.Holder, want.Transitions, e.Revision, e.Group, e.Holder, e.Transitions)
 	}
 }

@@ -37,7 +37,7 @@ const shortest = 500 * time.Millisecond
 // possible, the error wraps ErrUnsupported.
 func Plan(seed uint64, kinds []string, o Options) (Schedule, error) {
 	if o.Nodes < 1 || o.Duration <= o.Calm {
-		return Schedule{}, fmt.Errorf("cannot plan faults: the run needs at least one node (has %d), and its duration (%s) must exceed the initial fault-free period (%s)", o.Nodes, o.Duration, o.Calm)
+		return Schedule{}, fmt.Errorf("cannot plan faults: the number of nodes (%d) must be at least 1, and the run (%s) must be longer than its initial fault-free period (%s)", o.Nodes, o.Duration, o.Calm)
 	}
 	o.Interval = cmp.Or(o.Interval, 5*time.Second)
 	o.Overlap = cmp.Or(o.Overlap, 2)

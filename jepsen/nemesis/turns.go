@@ -73,7 +73,7 @@ var turns = slices.Concat(
 		{Name: "flood-small-writes", Family: Load, run: flood,
 			Does: "A separate, noisy user renews small Leases from 500 goroutines."},
 		{Name: "flood-watches", Family: Load, Nodes: 3, Shortest: 30 * time.Second, targets: aFollower, run: floodAndRestart,
-			Does: "A separate, noisy user opens 300 watches a second over HTTP/1.1, and closes none. Halfway through, a follower restarts, so that its clients need new connections."},
+			Does: "A separate, noisy user opens 300 watches a second over HTTP/1.1, and closes none. Halfway through, a follower restarts, which forces its clients to reconnect."},
 		{Name: "flood-large-writes", Family: Load, run: flood,
 			Does: "A separate, noisy user renews Leases of 200 kB from 500 goroutines."},
 		{Name: "flood-creates", Family: Load, run: flood,

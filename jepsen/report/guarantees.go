@@ -92,7 +92,7 @@ func (r *Results) assess(h *history.History) {
 		case counts[c.unit] == 0:
 			g.Evidence = "The run had no " + c.unit + "."
 		case codes[0] == "H1" && slices.ContainsFunc(r.Results, func(c check.Result) bool { return c.More > 0 }):
-			g.Evidence, g.Command = "The run had too many violations to keep them all. See the table of lost Leases.", ""
+			g.Evidence, g.Command = "The run had too many violations to list. See the table of lost Leases.", ""
 		case r.doubt() != "":
 			g.Evidence, g.Command = "No violation was found, but that proves nothing: "+r.doubt(), ""
 		default:

@@ -28,7 +28,7 @@ func (t *Testbed) Supports(c nemesis.Capability) error {
 	case c == nemesis.CanRebuild && (!t.hasFlag("--backup-dir") || t.options.Former != ""):
 		reason = "restoring a backup requires a server that supports --backup-dir, and a run without --former-bin"
 	case c == nemesis.CanChangeMembers && t.mode == Proxy:
-		reason = "membership changes need --mode root or userns, in which all peers reach a node at the same address"
+		reason = "membership changes need --mode root or userns, because all peers must reach a node at the same address"
 	case c == nemesis.CanFailDNS && t.names == nil:
 		reason = "nodes have no DNS names with --mode proxy or --lease-store etcd"
 	case c == nemesis.CanLosePackets && t.mode == Proxy:

@@ -68,7 +68,7 @@ func (t *Testbed) open(ctx context.Context) (err error) {
 		return err
 	}
 	if t.stacked() && !t.options.Direct {
-		return fmt.Errorf("network faults and --round-trip are not supported when --hosts and --kube-apiserver are combined: %w", nemesis.ErrUnsupported)
+		return fmt.Errorf("a run with both --hosts and --kube-apiserver cannot use network faults or --round-trip: %w", nemesis.ErrUnsupported)
 	}
 	if t.behindKubernetes() && !t.stacked() && (t.mode == Proxy || t.options.Direct) {
 		return fmt.Errorf("--kube-apiserver requires --mode root or userns, in which each node has its own address: %w", nemesis.ErrUnsupported)

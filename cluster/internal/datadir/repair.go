@@ -100,11 +100,11 @@ func (r *Repair) examine(logger hclog.Logger) (err error) {
 	}
 	if seed := filepath.Join(r.dir, restoredFile); durable.Exists(seed) {
 		if claimant := claimantIn(r.dir); claimant != "" {
-			r.fault, r.known = fmt.Errorf("the restored state was not used, because node %s of another cluster was already running, and that cluster's data takes precedence", claimant), r.recall()
+			r.fault, r.known = fmt.Errorf("the restored state was not used, because node %s of another cluster was already running, and that cluster may have newer data", claimant), r.recall()
 			return nil
 		}
-		return fmt.Errorf("%s exists: a restore or recovery prepared the directory for a new cluster, which the node will create when it next starts. "+
-			"To rejoin the existing cluster instead, use --config and --abandon-recovery, or move the directory aside and repair an empty one", seed)
+		return fmt.Errorf("%s exists: after a restore or recovery, this node is set to create a new cluster when it starts. "+
+			"To rejoin the existing cluster instead, use --config and --abandon-recovery. Alternatively, move the directory aside and repair an empty one", seed)
 	}
 	if r.fault, err = fault(r.dir, logger); err == nil && r.fault != nil {
 		r.owner = raftstore.OwnerOf(r.dir)

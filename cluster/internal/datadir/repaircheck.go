@@ -30,7 +30,7 @@ func (r *Repair) BelongsTo(members Members) error {
 		}
 	}
 	if len(others) > 0 {
-		return fmt.Errorf("%w: the contacted cluster has different data directories on record for %s, so only the node names match", ErrOtherCluster, strings.Join(others, " and "))
+		return fmt.Errorf("%w: the contacted cluster has different data directories on record for %s, although the node names match", ErrOtherCluster, strings.Join(others, " and "))
 	}
 	for id := range r.known {
 		if id != r.id { // the cluster does not know a node that was removed
@@ -41,5 +41,5 @@ func (r *Repair) BelongsTo(members Members) error {
 		return ErrNoCluster
 	}
 	slices.Sort(others)
-	return fmt.Errorf("%w: the contacted cluster has no member %s, but the cluster recorded in this directory does", ErrOtherCluster, strings.Join(others, " or "))
+	return fmt.Errorf("%w: the contacted cluster has no member %s, unlike the member list in this data directory", ErrOtherCluster, strings.Join(others, " or "))
 }

@@ -17,7 +17,7 @@ The usual setup stores kube-apiserver's Leases in Leasehold through --etcd-serve
 that runs Leasehold on a kubeadm control plane host, and "patch" prints the changes to kube-apiserver. To migrate the Leases of a running
 cluster, follow "leasehold move --help".
 
-The alternative setup is an aggregated API. "manifests" (plural) prints its Service and APIServices, for a Leasehold that already runs.`,
+The alternative setup is an aggregated API. "manifests" (plural) prints the Service and APIServices that register a running Leasehold cluster.`,
 		Example: `  # Print the static Pod for the first control plane host
   leasehold kubernetes manifest --address 10.0.0.1 --init \
     --hosts 10.0.0.1,10.0.0.2,10.0.0.3
@@ -69,7 +69,7 @@ docs/reference/aggregated-api.md for the steps.`,
 	flags.StringVarP(&api.Namespace, "namespace", "n", api.Namespace, "namespace of the Service, which must exist")
 	flags.BoolVar(&api.Candidates, "lease-candidates", api.Candidates, "include the API versions of LeaseCandidates")
 	flags.StringVar(&api.AuthorizationUser, "authorization-user", "",
-		"user that the nodes authenticate as with their --authorization-kubeconfig; adds a ClusterRoleBinding and a FlowSchema that let this user send SubjectAccessReviews")
+		"user in the nodes' --authorization-kubeconfig; adds a ClusterRoleBinding and a FlowSchema so that this user can send SubjectAccessReviews")
 	flags.BoolVar(&undo, "undo", false, "print the objects that make kube-apiserver serve Leases itself again")
 	return command
 }

@@ -57,15 +57,15 @@ func patchCommand() *cobra.Command {
 		Long: `Print the changes that make kube-apiserver store its Leases in Leasehold, through Leasehold's etcd port.
 
   config   read the ConfigMap kubeadm-config from standard input, and
-           print it with the flags added to its ClusterConfiguration
+           print it with kube-apiserver's new flags added
   probes   print a patch for kubeadm's --patches that makes
            kube-apiserver's probes ignore Leasehold
   flags    print the flags, one per line, for a kube-apiserver that
            kubeadm does not manage
 
-"config" puts Leasehold's entry first in --etcd-servers-overrides and keeps the other entries. It replaces the flags that an earlier run added, so specify all options each time.
+"config" puts Leasehold's entry first in --etcd-servers-overrides and keeps the other entries. Each run replaces the flags from the previous run, so specify all options each time.
 
-If an existing entry stores Leases in another etcd, "config" replaces that entry only with --replace-override. --undo restores the entry.
+To replace an entry that stores Leases in another etcd, add --replace-override. --undo restores that entry.
 
 The changes do not migrate existing Leases. On a running cluster, apply them only as a step of "leasehold move".`,
 		Example: `  # Add the override to kubeadm's configuration
@@ -95,10 +95,10 @@ The changes do not migrate existing Leases. On a running cluster, apply them onl
 		},
 	}
 	flags := command.Flags()
-	setting.List(flags, &o.addresses, "address", "URL at which kube-apiserver reaches Leasehold's etcd port (default the address of the static Pod or of a local load balancer: "+balancer+")")
+	setting.List(flags, &o.addresses, "address", "URL at which kube-apiserver reaches Leasehold's etcd port (default "+balancer+", where the static Pod or a local load balancer listens)")
 	flags.BoolVar(&o.candidates, "lease-candidates", false, "store LeaseCandidates in Leasehold too")
 	flags.BoolVar(&o.watchCache, "watch-cache", true, "enable kube-apiserver's watch cache for Leases; set to false before a rollback with \"leasehold move back\"")
-	flags.BoolVar(&o.undo, "undo", false, "with \"patch config\", remove Leasehold's flags, and restore any override that --replace-override replaced")
+	flags.BoolVar(&o.undo, "undo", false, "remove Leasehold's flags, and revert any --replace-override (\"patch config\" only)")
 	flags.BoolVar(&o.replace, "replace-override", false, "with \"patch config\", replace an --etcd-servers-overrides entry that stores Leases in a separate etcd; run \"leasehold move start\" first")
 	return command
 }

@@ -56,7 +56,7 @@ func (o override) editOverrides(current []string, servers string, notes map[stri
 			"If the override points to Leasehold, repeat this command with the override's URL as --address.\nIf the override points to a separate etcd for Leases:\n"+
 			"  1. Set the nodes' --move-etcd-endpoints to that etcd.\n  2. Run `leasehold move start`.\n  3. Repeat this command with --replace-override", shard)
 	case o.replace && !o.undo && len(replaced) == 0:
-		return nil, errors.New("--replace-override: kubeadm-config has no override for Leases. If the override is only in kube-apiserver's manifests, add it to kubeadm-config first, so that --undo can restore it")
+		return nil, errors.New("--replace-override: kubeadm-config has no override for Leases. If kube-apiserver's manifests have such an override, add it to kubeadm-config first, so that --undo can restore it")
 	case o.undo:
 		return slices.Concat(replaced, kept), nil
 	}

@@ -251,7 +251,7 @@ func (w *waiter) interrupted(err error) error {
 	if !errors.Is(err, context.DeadlineExceeded) || w.last == nil || w.rival() == "" || w.failures > 0 || silence < longestPoll {
 		return err
 	}
-	return fmt.Errorf("%w: the holder %q of the Lease %s has not renewed for %v, but a takeover requires waiting %v. Use Election.Wait instead of a context deadline: with Election.Wait, the call waits for an abandoned Lease to expire",
+	return fmt.Errorf("%w: the holder %q of the Lease %s has not renewed for %v, but a takeover requires waiting %v. Use Election.Wait instead of a context deadline, so that the call waits for an abandoned Lease to expire",
 		err, w.rival(), w.key, silence.Round(time.Second), w.grace)
 }
 

@@ -18,7 +18,7 @@ const (
 	otherName   = "the context name does not start with node-; rename the context"
 	otherUser   = "the user differs from the current context's; give all contexts the same user"
 	otherCAs    = "the CAs differ from the current context's; give all contexts the same CAs"
-	otherURL    = "the scheme or path of the server differs from the current context's; correct the URL"
+	otherURL    = "the scheme or path in the server URL differs from the current context's; correct the URL"
 	rivalFormat = "context %q has the same user and CAs, so it is unclear which cluster the nodes belong to; select a node-* context, or rename the current context to \"cluster\" to mark it as the nodes' load balancer"
 )
 

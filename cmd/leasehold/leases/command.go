@@ -30,7 +30,7 @@ func Command() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "leases [[NAMESPACE/]NAME]",
 		Short: "Show who holds each Lease, and the result of a job's last run",
-		Long: `Show who holds each Lease, since when, and which Leases are about to expire.
+		Long: `Show who holds each Lease and for how long, and which Leases are about to expire.
 
 In the table, HELD is how long the holder has had the Lease, and RENEWAL says whether the holder renews it on time. If NAME is a Lease that "leasehold lock" uses, the output also shows the host, time and exit status of the last command run under that lock.
 
@@ -74,7 +74,7 @@ default. The exit status is 0 if the Leases could be read, whatever their state.
 	flags.StringVar(&o.holder, "holder", "", "list only Leases whose holder contains this text")
 	flags.BoolVar(&o.expired, "expired", false, "list only expired Leases")
 	flags.StringVarP(&o.output, "output", "o", "table", "output format: table or json")
-	flags.BoolVarP(&o.watch, "watch", "w", false, "update the table until you press q or Ctrl-C; in a pipe or with -o json, print a line for each change")
+	flags.BoolVarP(&o.watch, "watch", "w", false, "update the table until you press q or Ctrl-C; if the output is piped or JSON, print a line for each change instead")
 	return command
 }
 

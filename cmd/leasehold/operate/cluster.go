@@ -32,12 +32,12 @@ To replace a dead node, while a majority of the nodes is still running:
 
   1. Find its ID with "leasehold cluster members".
   2. In the directory where you ran "leasehold init", run this command
-     and the steps that it prints. HOST is a new host or the dead node's:
+     and the steps that it prints. HOST can be a new host or the old one:
        leasehold init --join HOST --replace ID
   3. Wait until "leasehold cluster members" shows the new node as a voter
      with 0 in the BEHIND column.
 
-If the nodes are static Pods, run these commands in step 2 instead: "leasehold cluster remove ID", then "leasehold kubernetes manifest".
+For static Pods, replace step 2 with "leasehold cluster remove ID" and then "leasehold kubernetes manifest".
 
 To add a node without replacing one, omit --replace.
 
@@ -125,8 +125,8 @@ func removeCommand() *cobra.Command {
 
 Without --force, the removal is rejected unless a majority of the remaining voters responds. The last voter cannot be removed.
 
-The node's certificate stays valid, so the node can join again with an empty data directory. To retire or replace its host, start with
-"leasehold init --remove ID" or "leasehold init --join HOST --replace ID", which also revoke the certificate. If only the node's data is lost or corrupt, use "leasehold repair" instead.`,
+The node's certificate stays valid, so the node can join again with an empty data directory. To revoke the certificate too, use
+"leasehold init --remove ID" or "leasehold init --join HOST --replace ID" instead of this command. If only the node's data is lost or corrupt, use "leasehold repair".`,
 		Example: `  # Remove n3
   leasehold cluster remove n3 --kubeconfig admin.kubeconfig`,
 		Args: cobra.ExactArgs(1),

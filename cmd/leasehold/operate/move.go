@@ -204,8 +204,8 @@ func moveCutCommand() *cobra.Command {
 	command := step.command(&cobra.Command{
 		Use:   "cut",
 		Short: "Cut over: store the Leases in Leasehold instead of etcd",
-		Long: `Make Leasehold the store of the Leases. All kube-apiservers must already write through Leasehold: the command waits until none has
-written a Lease directly to etcd for 30 seconds. Lease requests pause during the cutover, usually for less than a second.
+		Long: `Make Leasehold the store of the Leases. All kube-apiservers must already write through Leasehold: the command waits for 30 seconds
+to pass without a Lease write that bypasses Leasehold. Lease requests pause during the cutover, usually for less than a second.
 
 Next, run "leasehold move seal" to make the old Leases in etcd unreadable. To undo the cutover, use "leasehold move back".`,
 		Example: `  # Cut over to Leasehold
@@ -227,9 +227,10 @@ func moveBackCommand() *cobra.Command {
 		Short: "Roll back: store the Leases in etcd again",
 		Long: `Copy the Leases to the main etcd and make it their store again. Leasehold proxies requests to etcd until you run "leasehold move finish".
 
-First disable the watch cache for Leases, restarting one kube-apiserver at a time ("leasehold kubernetes patch config --watch-cache=false").
-After this command, enable the watch cache again and remove Leasehold's entry from --etcd-servers-overrides: "leasehold kubernetes patch config --undo"
-makes both changes. Restart the kube-apiservers, then run "leasehold move finish".
+Before this command, disable the watch cache for Leases with "leasehold kubernetes patch config --watch-cache=false". Restart one kube-apiserver at a time.
+
+After this command, use "leasehold kubernetes patch config --undo" to enable the cache and remove Leasehold from --etcd-servers-overrides.
+Restart the kube-apiservers again, then run "leasehold move finish".
 
 The Leases' resourceVersions will decrease, and so will fencing tokens that are based on them.
 
@@ -263,7 +264,7 @@ Kubernetes node that has just failed stays Ready.`,
 		return err
 	}
 	command.Flags().BoolVar(&step.request.Force, "force", false, "continue even if a Leasehold node does not respond or cannot read the main etcd")
-	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "also copy LeaseCandidates back to etcd (default: only if Leasehold detects that they were migrated)")
+	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "also copy LeaseCandidates back to etcd (automatic if Leasehold detects that they were migrated)")
 	command.Flags().DurationVar(&settle, "settle", etcd.MoveSettle, "time to wait after the rollback for informers to list again")
 	return command
 }
@@ -276,7 +277,7 @@ func moveFinishCommand() *cobra.Command {
 		Long: `Stop proxying requests to the main etcd, and delete Leasehold's copy of the Leases. Run it after "leasehold move back", or to cancel a
 migration before "leasehold move cut". A completed migration to Leasehold does not need this command.
 
-First restart all kube-apiservers without Leasehold's entry in --etcd-servers-overrides. The command waits until none has written through Leasehold for 30 seconds.`,
+First restart all kube-apiservers without Leasehold's entry in --etcd-servers-overrides. The command waits for 30 seconds to pass without a write through Leasehold.`,
 		Example: `  # Finish a rollback
   leasehold move finish --kubeconfig admin.kubeconfig`,
 	}, tellDone)

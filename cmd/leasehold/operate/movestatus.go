@@ -30,8 +30,8 @@ func moveStatusCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "status [-o json]",
 		Short: "Show the state of a migration and the next step",
-		Long: `Show where the Leases are stored, the phase of the migration, the lag of Leasehold's copy, which kube-apiservers write through
-Leasehold, any alarms, and the next step. The exit status is 1 while an alarm is active.
+		Long: `Show the migration's phase, where the Leases are stored, and how far Leasehold's copy lags. Also list the kube-apiservers that write
+through Leasehold, any alarms, and the next step. The exit status is 1 while an alarm is active.
 
 For the health of Leasehold's own nodes, use "leasehold status".` + staticPodHelp,
 		Example: `  # Show the state of the migration
@@ -80,7 +80,7 @@ func printMove(out io.Writer, status etcd.MoveStatus, output string) error {
 		if member.Problem != "" {
 			fmt.Fprintf(table, "node %s\t%s\n", member.ID, member.Problem)
 		} else if member.WatchCaches > 0 {
-			fmt.Fprintf(table, "node %s\twatch caches: %d (kube-apiserver caches that watch Leases through this node)\n", member.ID, member.WatchCaches)
+			fmt.Fprintf(table, "node %s\twatch caches: %d (kube-apiservers' Lease caches that use this node)\n", member.ID, member.WatchCaches)
 		}
 	}
 	if status.Progress != "" {

@@ -51,8 +51,8 @@ this node are lost, and writes that were never acknowledged may take effect. If 
 
 To recover, run "leasehold status", which names the surviving node to use. On that node's host:
 
-  1. Stop the node. Leave other survivors running: the command fails if
-     they have a newer log or can form a quorum.
+  1. Stop the node. Leave other survivors running, so that the command
+     can check that they have no newer log and no quorum.
   2. Run this command with the node's serve.yaml.
   3. Start the node. It serves as a cluster of one.
 
@@ -61,10 +61,10 @@ To recover, run "leasehold status", which names the surviving node to use. On th
 Without a configuration file, use --from, --to, --id, --initial-cluster and --the-others-are-lost. The --from directory is not
 modified.
 
-If --initial-cluster names only this node, the command fails while any old member is running. Start the node within an hour. At its
-first start, the node checks again that no old member is running.
+In that mode, stop all old members first. If --initial-cluster names only this node, the command checks that they are stopped. Start
+the node within an hour; it repeats the check.
 
-If --initial-cluster names several nodes, the command does not check whether old members are running. Start the other new members with
+If --initial-cluster names several nodes, there is no such check. Start the other new members with
 empty data directories and the same --initial-cluster.`,
 		Example: `  # Make this host's stopped node a new cluster
   leasehold recover --config /etc/leasehold/serve.yaml`,
@@ -88,7 +88,7 @@ empty data directories and the same --initial-cluster.`,
 			return reportRecovery(cmd, recovery, result, err)
 		},
 	}
-	command.Flags().StringVar(&from, "from", "", "directory to recover from: a stopped node's data directory, or old data that was moved to replaced-TIME/ (default with --config: the node's own data directory)")
+	command.Flags().StringVar(&from, "from", "", "stopped node's data directory, or replaced-TIME/ directory, to recover from (with --config, defaults to the node's data directory)")
 	command.Flags().BoolVar(&lost, "the-others-are-lost", false, "without --config: confirm that no quorum can be restored and that no old member still runs")
 	f.add(command, "to")
 	configOr(command, &f.config, "to", "id", "initial-cluster")
@@ -112,12 +112,12 @@ To restore:
 
 ` + replacementHelp + `
 
-The new cluster does not know about Leases acquired after the backup, and may grant them again. Stop their holders first, or wait until
+The new cluster does not know about Leases acquired after the backup, and may grant them again. Before you restore, stop their holders or let
 those Leases expire. A job with "leasehold lock --once" that ran after the backup can run again. Clients that watch Leases list them again.
 
 Without a configuration file, use --data-dir, --id and --initial-cluster. Start the other members with empty data directories
-and the same --initial-cluster. Make sure that all old nodes are stopped: in this mode, the command checks only those in --former-members,
-and any others could keep serving.`,
+and the same --initial-cluster. Stop all old nodes first, or they could keep serving. In this mode, the command checks only the
+nodes in --former-members.`,
 		Example: `  # Restore a backup on this host's stopped node
   leasehold snapshot restore leases.backup --config /etc/leasehold/serve.yaml`,
 		Args: cobra.ExactArgs(1),
@@ -169,7 +169,7 @@ func (f *restoreFlags) recovery(cmd *cobra.Command) (r cluster.Recovery, err err
 	}
 	for _, at := range f.former {
 		if !r.InPlace && (len(f.initial) != 1 || f.force) {
-			return r, errors.New("--former-members needs --config. Without --config, it is allowed only if --initial-cluster names just this node and --force is not set")
+			return r, errors.New("--former-members needs --config, except when --initial-cluster names only this node and --force is not set")
 		}
 		if err := admin.CheckAddress(at); err != nil {
 			return r, fmt.Errorf("--former-members: %w", err)
@@ -219,7 +219,7 @@ func reportRecovery(cmd *cobra.Command, r cluster.Recovery, result cluster.Recov
 	} else if r.InPlace {
 		fmt.Fprintf(out, "now start %s as usual: it serves as a single-node cluster until you repair or replace the other nodes\n", id)
 	} else if len(r.Node.Initial) == 1 {
-		fmt.Fprintf(out, "now start %s with --data-dir %s and the same --initial-cluster; then start any other nodes with empty data directories and --join\n",
+		fmt.Fprintf(out, "now start %s with --data-dir %s and the same --initial-cluster; then start any other nodes with --join and an empty data directory\n",
 			id, printable.ShellWord(dir))
 	} else {
 		fmt.Fprintf(out, "now start %s with --data-dir %s, and the other members with empty data directories; use the same --initial-cluster on all nodes\n",

@@ -54,7 +54,7 @@ To repair a node:
      becomes a voter once it has caught up.
 
 The command removes the member from the cluster, moves the old files to damaged-TIME/ in the data directory, and marks the node to rejoin
-at its next start. It deletes nothing. It changes nothing if the data is intact, or if the other members have no quorum without this node.
+at its next start. No files are deleted. If the data is intact or the other members lack a quorum, the command does nothing.
 If the command fails, run it again.
 
 "leasehold recover" and "leasehold snapshot restore" create a new cluster. To add an old node to the new cluster, run this command with --config. No kubeconfig is needed, and the old files go to replaced-TIME/.
@@ -64,11 +64,10 @@ stopped node's host, with --config, --abandon-recovery and a kubeconfig.
 
 With --check, the command changes nothing, and exits with 0 only if a repair is needed and possible.
 
-With --check and --config, you can leave the node running. For a running node, the command only checks whether there is a recovered or
-restored cluster to join.
+With --check and --config, a running node is only checked for whether it can join a recovered or restored cluster.
 
-With --check and --abandon-recovery, the command only checks that the node is either stopped or the only member of its cluster, and that the
-new cluster is not running on another host.`,
+With --check and --abandon-recovery, the exit status is instead 0 unless the new cluster runs on another host, or this node is running
+in a cluster with other members.`,
 		Example: `  # Repair n3, whose data is corrupt
   leasehold repair --data-dir /var/lib/leasehold --id n3 \
     --kubeconfig admin.kubeconfig
@@ -180,8 +179,8 @@ func (r *repairing) ofSound(ctx context.Context) (advice string, member bool) {
 	away := fmt.Sprintf("move the contents of %s elsewhere", r.dir)
 	members, err := r.members(ctx)
 	if err != nil {
-		return fmt.Sprintf("Failed to check whether the data belongs to the running cluster: %v\nIf you are not in the middle of a recovery or restore, or of abandoning one, do the following:\n  1. %s\n"+
-			"  2. if the node logs an error about another data directory or a restore, its data is from another cluster, so %s", err, start, away), false
+		return fmt.Sprintf("Failed to check whether the data belongs to the running cluster: %v\nUnless you are performing or abandoning a recovery or restore, do the following:\n  1. %s\n"+
+			"  2. if the node logs an error that mentions another data directory or a restore, %s: the data is from another cluster", err, start, away), false
 	}
 	own, err := cluster.IncarnationOf(r.dir)
 	i := memberIndex(members, r.id)

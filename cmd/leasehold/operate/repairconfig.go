@@ -57,7 +57,7 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 		r.say(canRepair, r.id)
 		return nil
 	case kept != "":
-		r.say("moved the old data to %s; keep it if you may need writes that are missing from the cluster that this node is joining", kept)
+		r.say("moved the old data to %s; it may contain writes that the cluster lacks, so keep it if you need them", kept)
 	}
 	if !r.abandon {
 		r.say("now start %s as usual: it joins the new cluster (check with `leasehold cluster members`)", r.id)
@@ -98,7 +98,7 @@ func (r *repairing) checkRunning(ctx context.Context, node cluster.Directory) er
 		nodes, err := admin.AskLocally(ctx, r.dir)
 		for _, n := range nodes {
 			if n.ID == r.id && n.Ready {
-				return fmt.Errorf("%s is running, and its cluster is serving, so it needs no repair. If you have created a new cluster by a recovery or restore, stop all the old nodes first", r.id)
+				return fmt.Errorf("%s is running, and its cluster is serving, so it needs no repair. To move it to a recovered or restored cluster, stop all the old nodes first", r.id)
 			} else if n.ID == r.id {
 				for _, member := range n.Members {
 					node.Join = append(node.Join, member.Address)

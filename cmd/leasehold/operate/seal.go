@@ -39,11 +39,11 @@ func moveSealCommand() *cobra.Command {
 		Long: `Seal the old Leases that a migration leaves in the Kubernetes cluster's main etcd. The command saves them to FILE, then overwrites them with a value that kube-apiserver cannot decode. Run it after
 "leasehold move cut", and keep FILE: "leasehold move unseal" needs it to undo the seal.
 
-If a kube-apiserver then loses its --etcd-servers-overrides, its Lease requests fail, so no second leader can be elected from etcd's old Leases.
-The error mentions Leasehold and the fix. If an older Leasehold release sealed the Leases, run this command again to add that error message.
+Sealing prevents a second leader: if a kube-apiserver loses its --etcd-servers-overrides, it gets an error instead of etcd's old Leases.
+The error explains the fix. Seals from older releases lack this explanation; run the command again to add it.
 
-Leases that are created after the cutover are not protected, because etcd has no copy to seal. The kube-apiservers' own identity Leases are not
-sealed: if a kube-apiserver renews its identity Lease directly in etcd, Leasehold raises an alarm.` + staticPodHelp,
+Leases that are created after the cutover are not protected, because etcd has no copy to seal. The kube-apiservers' identity Leases stay
+unsealed, so that Leasehold can raise an alarm if one is renewed directly in etcd.` + staticPodHelp,
 		Example: `  # Seal the old Leases, on a control plane host with the static Pod
   leasehold move seal /var/backups/leasehold/leases.sealed
 
@@ -85,7 +85,7 @@ func (s *sealing) run(cmd *cobra.Command) error {
 		return client.explain(err)
 	}
 	if string(found.Gate) != status.Gate {
-		return fmt.Errorf("rejected: etcd at %s may not be the etcd that the Leases were migrated from. Its key %s, which records the state of the migration, has the value %q, but Leasehold expects %q. Check --endpoints and --etcd-prefix",
+		return fmt.Errorf("rejected: etcd at %s may not be the etcd that the Leases were migrated from. Its migration state key %s has the value %q, but Leasehold expects %q. Check --endpoints and --etcd-prefix",
 			client.endpoints, client.main.GateKey(), found.Gate, status.Gate)
 	}
 	readable, sealed, err := client.main.Survey(ctx, status.Candidates, found.Now)
@@ -204,7 +204,7 @@ func moveUnsealCommand() *cobra.Command {
 		Long: `Undo "leasehold move seal": for each Lease that is still sealed in the main etcd, restore the value from FILE. Leasehold does not need
 to be running.
 
-The restored values date from the cutover. To write newer ones to etcd, use "leasehold move back" or, with a backup of Leasehold,
+The restored values date from the cutover. For newer values, use "leasehold move back", or copy a Leasehold backup to etcd with
 "leasehold snapshot to-etcd".` + staticPodHelp,
 		Example: `  # Restore the sealed Leases
   leasehold move unseal leases.sealed \

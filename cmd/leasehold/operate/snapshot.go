@@ -42,8 +42,8 @@ func snapshotSaveCommand() *cobra.Command {
 		Long: `Back up all objects of a running cluster to FILE, or to standard output if FILE is "-". Writes are not blocked. The backup is
 verified before it replaces an earlier one. It contains no certificates and no list of members.
 
-The command needs a user with the role leasehold:operator, such as the one in the admin.kubeconfig that "leasehold init" writes. It reads
-from any node that is ready. With --context, it reads only from that kubeconfig context's server.` + staticPodHelp,
+The command reads from any ready node, or only from the server that --context selects. It needs the role leasehold:operator, or
+the admin.kubeconfig from "leasehold init".` + staticPodHelp,
 		Example: `  # Back up the cluster
   leasehold snapshot save leases.backup --kubeconfig admin.kubeconfig
 

@@ -24,12 +24,12 @@ func StatusCommand(node NodeFlags) *cobra.Command {
 
 In the table, REVISION is the node's latest resourceVersion, APPLIED is the last Raft log entry that it has applied, and LAG is the number of committed entries that it has yet to apply.
 
-With a kubeconfig, the command queries the server of each context named node-*, or of the current context if there are no such contexts. With --context, it queries only the nodes of that context's cluster. The user must be an administrator or have the role leasehold:operator.
+The command queries the nodes in the kubeconfig's node-* contexts. If there are none, it uses the current context. --context selects one cluster's nodes. The user must be an administrator or have the role leasehold:operator.
 
 On a node's host, --data-dir or --config gets the status of all members through the local node. This needs no kubeconfig, and works for root and for the user that runs the server. On a control plane host with the static Pod, no flags are needed.
 
-The exit status is 0 if the cluster is serving clients, even with warnings or a node down, and 1 otherwise. It is also 1 if the
-nodes belong to different clusters, or their logs or data conflict. Without a quorum, the output names the node to recover from.
+The exit status is 1 if the cluster is not serving clients, if nodes belong to different clusters, or if their logs or data conflict.
+Otherwise it is 0, even with warnings or a node down. Without a quorum, the output names the node to recover from.
 
 With --wait, nothing is printed until all nodes are ready. If the time runs out first, the last result is printed and the
 exit status is 1. If any node has an OIDC issuer's signing keys, --wait also waits for the other nodes to fetch them.`,

@@ -39,7 +39,7 @@ func checkIssuerKeys(nodes []admin.Node, only string) error {
 	for _, n := range nodes {
 		for _, p := range n.IssuerProblems {
 			if p.KeysElsewhere && (only == "" || n.ID == only) {
-				return fmt.Errorf("%s has no signing keys for the OIDC issuer %q. Do not restart other nodes until this node has fetched the keys, because a restarted node may fail to fetch them too. If the issuer is no longer used, remove it from the configuration", printable.Line(n.ID), p.URL)
+				return fmt.Errorf("%s has no signing keys for the OIDC issuer %q. Do not restart other nodes until it has them: a restarted node loses its keys, and may fail to fetch them too. If the issuer is no longer used, remove it from the configuration", printable.Line(n.ID), p.URL)
 			}
 		}
 	}

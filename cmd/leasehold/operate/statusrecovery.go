@@ -27,9 +27,9 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 		return "", ""
 	}
 	if s := surveyed(nodes, answered(nodes)); s.unasked >= s.needed {
-		return "", "A majority of the voters could not be queried, and may be serving. Run `leasehold status --data-dir DIR` on their hosts.\nIf those hosts are lost, run that command on a surviving node's host to see which node to recover from."
+		return "", "A majority of the voters could not be queried, and may be serving. Run `leasehold status --data-dir DIR` on their hosts.\nIf those hosts are lost, run it on a surviving host to see which node to recover from."
 	}
-	advice = "First try to bring back a majority of the voters with their data, which loses nothing.\n"
+	advice = "First try to bring back a majority of the voters with their data. That way, no writes are lost.\n"
 	older := slices.DeleteFunc(slices.Clone(survivors), func(n admin.Node) bool { return n.LogEnd.Index > 0 })
 	if len(older) > 0 {
 		advice += fmt.Sprintf("If that is impossible, upgrade and restart %s, and run this command again to see which node to recover from.\n", joinIDs(older))

@@ -14,7 +14,7 @@ const recoveryPage = "docs/operations/disaster-recovery.md"
 // split returns a verdict and its remedy if the nodes do not share one current cluster and one log, and otherwise empty strings.
 func split(nodes []admin.Node) (sentence, remedy string) {
 	const splitBrain = "If clients can reach more than one of these clusters, a Lease can have two holders. Check that the kubeconfig lists the right nodes.\n" +
-		"Then stop the nodes of the cluster that you do not want to keep. Clients lose the writes that only that cluster has.\n" +
+		"Then stop the nodes of the cluster that you do not want to keep. Clients lose the writes made only to the stopped cluster.\n" +
 		"To keep the newer cluster, see \"Bring back the other hosts\" in " + recoveryPage + ". To keep the older cluster, see \"Abandon a recovery\" in the same file."
 	current, replaced := partitionReplaced(nodes)
 	remedy = splitBrain
@@ -108,7 +108,7 @@ func rejoinAdvice(replaced []admin.Node) string {
 		}
 		advice += fmt.Sprintf("\n  %s: %s", n.ID, step)
 	}
-	return advice + fmt.Sprintf("\nThis discards the writes that only the old cluster has, such as those made after the backup or the recovery.\nTo keep those writes instead, stop the new cluster's nodes, and repeat the recovery with --force on %s. The new cluster's writes are then lost.\nSee %s.", slices.MaxFunc(replaced, compareLogs).ID, abandonPage)
+	return advice + fmt.Sprintf("\nThis discards the writes that only the old cluster has, such as those made after the backup or the recovery.\nTo keep those writes and discard the new cluster's instead, stop the new cluster's nodes, and repeat the recovery with --force on %s.\nSee %s.", slices.MaxFunc(replaced, compareLogs).ID, abandonPage)
 }
 
 // unrelatedLeaders finds two clusters of which one reports no ID. It returns two ready leaders, of which the second does not list the

@@ -56,7 +56,7 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 		limits = fmt.Sprintf("; the state of %s is unknown, see below", strings.Join(s.barred, ", "))
 	}
 	if more := s.unasked - len(s.barred); more > 0 {
-		limits += fmt.Sprintf("; the kubeconfig has no context for %d of the %d members: `leasehold cluster members` lists all of them", more, s.members)
+		limits += fmt.Sprintf("; the kubeconfig has no context for %d of the %d members: `leasehold cluster members` lists all members", more, s.members)
 	} else if len(s.silent) > 0 && len(s.unlisted) > 0 {
 		limits += fmt.Sprintf("; the kubeconfig has no context named after %s: if a node was replaced, %s", strings.Join(s.unlisted, ", "), updateKubeconfig)
 	}
@@ -87,7 +87,7 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 		}
 		return fmt.Sprintf("%s, %s%s; the kubeconfig also lists nodes that are not members: %s", ready, leads, s.scarcity(), strings.Join(s.missing, ", ")), true
 	case len(s.missing) > 0:
-		return fmt.Sprintf("SERVING, %s, but not ready: %s; %d of %d voters are needed, so %s%s", leads, strings.Join(s.missing, ", "), s.needed, s.voters, spare(s.readyVoters+max(s.unasked, 0)-s.needed), limits), true
+		return fmt.Sprintf("SERVING, %s, but some nodes are not ready: %s; %d of %d voters are needed, so %s%s", leads, strings.Join(s.missing, ", "), s.needed, s.voters, spare(s.readyVoters+max(s.unasked, 0)-s.needed), limits), true
 	case s.unasked > 0:
 		return fmt.Sprintf("SERVING, %s, and the queried nodes are ready%s", leads, limits), true
 	}

@@ -47,7 +47,7 @@ command does not contact the hosts. Use it for hosts without ssh: copy each bund
 The command also writes the script deliver.sh in --dir. The script passes its arguments to "leasehold config deliver", and then runs
 "leasehold status".
 
-With BUNDLE arguments, the command only rewrites those bundles.`,
+To rewrite only some bundles, name them as arguments.`,
 		Example: `  # Write the bundles of all hosts
   leasehold config bundle`,
 		RunE: runE(&i, func(_ *cobra.Command, files []string) error { return site.Bundle(&i, files) }),
@@ -64,12 +64,12 @@ func configDeliverCommand(check bundle.Checker) *cobra.Command {
 		Long: `Bring all hosts up to date with --dir, over scp and ssh. The command checks the change on every host, prints it, and then installs it
 on one host at a time. A host counts as updated only after it confirms that it has the new files.
 
-The command also completes pending operations. After "leasehold init", it starts new nodes and removes retired nodes from the cluster. After
+The command also completes pending operations. After "leasehold init", it starts, replaces or removes nodes. After
 "leasehold config adopt", it imports the edits made on the hosts.
 
 To update only one host, pass its BUNDLE, such as host1.tar.
 
-If any host rejects the change, only new certificate revocations are installed. If a host is unreachable, the other hosts get the whole
+If a host rejects the change, no host gets it, except for new certificate revocations. If a host is unreachable, the others still get the
 change. In both cases the command fails, and is safe to rerun.
 
 On a terminal, the command asks for confirmation if the change removes a permission.`,
@@ -88,7 +88,7 @@ On a terminal, the command asks for confirmation if the change removes a permiss
 	flags.BoolVar(&d.DryRun, "dry-run", false, "change no host; exit with 0 if nothing would change, 3 if something would, and 4 if anyone would lose a permission")
 	flags.BoolVar(&d.Yes, "yes", false, "do not ask for confirmation if the change removes a permission")
 	flags.StringArrayVar(&d.Unrevoke, "unrevoke", nil, "allow undoing the revocation of this user, node ID or certificate fingerprint")
-	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host; checking a host is limited to 3 times this value, and installing on it to 12 times")
+	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host; the check may take 3 times as long, and the installation 12 times as long")
 	flags.StringVar(&d.Only, "only", "", `set to "certificates" to install only the nodes' renewed certificates; a host that rejects them does not block the other hosts`)
 	flags.StringVar(&d.Remove, "remove", "", "ID of a node to remove from the cluster; cluster.yaml must mark it as retired (used by the scripts that \"leasehold init\" writes)")
 	flags.StringArrayVar(&d.Add, "add", nil, "ID of a new node to install and start after the other nodes are updated (used by the scripts that \"leasehold init\" writes)")
@@ -100,14 +100,14 @@ func configAdoptCommand(check bundle.Checker) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "adopt [EXPORT]...",
 		Short: "Import edits made on the hosts into the pki directory",
-		Long: `Update --dir with the settings, RBAC files, tokens and OIDC configuration that were edited on the hosts. Do this after any edit on a host,
-and once for a cluster that was created with v0.4.0 or earlier.
+		Long: `Update --dir with the settings, RBAC files, tokens and OIDC configuration that were edited on the hosts. Run it after any edit on a host.
+If v0.4.0 or earlier created the cluster, also run it once after upgrading.
 
 Without arguments, the command only schedules the import, by writing deliver.sh in --dir. The next "leasehold config deliver" then fetches
 each host's files, imports them, and delivers the result. To cancel the import, delete deliver.sh.
 
-The value that most hosts have becomes the shared setting, and any other value becomes a per-node override. If hosts differ in permissions or
-credentials, or an edit conflicts with a change in --dir, the command changes nothing unless you specify --prefer.`,
+If a setting differs between hosts, the most common value is shared, and the others become per-node overrides. If permissions or
+credentials differ, or an edit conflicts with a change in --dir, nothing is imported until you choose a version with --prefer.`,
 		Example: `  # Import the edits from all hosts
   leasehold config adopt
   leasehold config deliver`,
@@ -124,8 +124,8 @@ func pkiBundleCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "bundle ID",
 		Short: "Re-create a node's installation archive (HOST.tar)",
-		Long: `Re-create the bundle (HOST.tar) of a node that "leasehold init" created, with its current certificates and settings from --dir, and print
-the commands that install it and start the node. The IDs of the nodes are in cluster.yaml in --dir.
+		Long: `Re-create a node's bundle (HOST.tar) from the current certificates and settings in --dir, and print the commands that install it and
+start the node. The node must have been created by "leasehold init". The IDs of the nodes are in cluster.yaml in --dir.
 
 Use this command for a node that has never started, or that has lost its configuration but still has its data. If the data is lost, for
 example because the host was reinstalled, use "leasehold init --join HOST --replace ID". To update running nodes, use "leasehold config deliver".`,

@@ -14,8 +14,8 @@ func InitCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "init [USER@]HOST[:PORT]...",
 		Short: "Create a cluster, or add, replace or remove a node",
-		Long: `Generate the certificates and configuration of a new cluster. Specify 3 or 5 hosts. init only writes local files.
-"leasehold config deliver" then installs the files and starts the nodes. init writes:
+		Long: `Generate the certificates and configuration of a new cluster. Specify 3 or 5 hosts. Then run "leasehold config deliver" to install
+the files and start the nodes. init itself only writes these local files:
 
   admin.kubeconfig  credentials of an administrator with all permissions
   pki/              CA keys, node list and settings; keep it safe and secret
@@ -30,9 +30,8 @@ To change the membership, run one of these in the same directory, and then "leas
   leasehold init --join HOST --replace NODE   replace NODE with a new node on HOST
   leasehold init --remove NODE                remove a node
 
-These commands rewrite the kubeconfigs, and list those that you must copy to the clients. "leasehold config deliver" revokes the certificates
-of a removed node. A majority of the nodes must be running; otherwise see "leasehold recover". If you replace the only node, init prints the
-steps to restore a backup instead.
+A majority of the nodes must be running; otherwise see "leasehold recover". init rewrites the kubeconfigs and lists those to copy to the
+clients. "leasehold config deliver" revokes a removed node's certificates. In a single-node cluster, --replace prints how to restore a backup.
 
 If pki/ is lost and has no backup, rerun init with its original flags plus --adopt, and list only the hosts that are up. "leasehold config deliver" then
 rebuilds pki/ from the hosts, without the CA keys. Afterwards, replace the CAs with "leasehold pki rotate start --lost-keys".`,
@@ -53,7 +52,7 @@ rebuilds pki/ from the hosts, without the CA keys. Afterwards, replace the CAs w
 	flags.Lookup("kubeadm").NoOptDefVal = site.KubeadmPKI
 	flags.BoolVar(&i.NoPackage, "no-package", false, "configure the nodes to run in any directory, without the .deb or .rpm package, systemd or root")
 	flags.BoolVar(&i.Join, "join", false, "add the hosts to the existing cluster in --dir")
-	flags.BoolVar(&i.Adopt, "adopt", false, "rebuild a lost --dir from the hosts of a running cluster")
+	flags.BoolVar(&i.Adopt, "adopt", false, "rebuild a lost pki directory from the hosts of a running cluster")
 	flags.StringVar(&i.Replace, "replace", "", "ID or host of the node that HOST replaces; implies --join")
 	flags.StringVar(&i.Remove, "remove", "", "ID or host of a node to remove; its certificates are revoked")
 	registerAuthorities(&i.Place, flags)

@@ -37,17 +37,17 @@ func KubeconfigCommand() *cobra.Command {
 		Long: `Write NAME.kubeconfig with a new client certificate. Run this command where you ran "leasehold init", or specify --dir, and then
 copy the file to the client. To get a certificate and key as separate files, use "leasehold pki user" instead.
 
---lock names a Lease that the client may hold: the name that you pass to "leasehold lock". Use one Lease for each job. The client is
+--lock names a Lease that the client may hold; pass the same name to "leasehold lock". Use one Lease for each job. The client is
 denied access to all other Leases. The permission is stored in the certificate, so the nodes need no change.
 
 leasehold commands, and Go programs that use leaselock.LoadConfig, fail over between the nodes by themselves. For any other client, add
 --local-proxy, and run the printed command on the client's machine to start the proxy.
 
-To renew the certificate, which expires after one year by default, run the command again with --user and --force. This updates the node list.
-The previous --lock, --group, --namespace and --local-proxy settings are kept, even if you have moved the file. For a revoked user, specify
---lock or --group again.
+The certificate expires after one year by default. To renew it, run the command with --user and --force. This also updates the file's list
+of nodes. It keeps the previous --lock, --group, --namespace and --local-proxy, even if you have moved the file. If the user was revoked,
+specify --lock or --group again.
 
-A running "leasehold lock" reloads the file. To replace the file atomically on another host, copy it next to the old file and rename it.
+A running "leasehold lock" reloads the file, so replace it atomically: copy the new file next to the old one, and then rename it.
 
 The servers are those that init recorded in --dir, unless you specify --server. The current context, "cluster", points to the load
 balancer or the first server. Each node also has its own context, such as node-2 for n2, which leasehold commands use to fail over.`,
@@ -152,7 +152,7 @@ balancer or the first server. Each node also has its own context, such as node-2
 	}
 	registerPerson(&who, command.Flags())
 	setting.List(command.Flags(), &servers, "server", "https URL of the load balancer or a node; if repeated, the current context uses the first (default the servers of the kubeconfig being renewed, or else those that \"leasehold init\" recorded)")
-	setting.List(command.Flags(), &locks, "lock", "NAME or NAMESPACE/NAME of a Lease that the client may hold (default none; a renewal with --force keeps the previous Leases, unless --group is set)")
+	setting.List(command.Flags(), &locks, "lock", "NAME or NAMESPACE/NAME of a Lease that the client may hold (default none; --force without --lock or --group keeps the previous Leases)")
 	command.Flags().StringVarP(&namespace, "namespace", "n", "", "namespace of the kubeconfig's contexts and of the Leases in --lock (default the namespace of the kubeconfig being renewed, or else \"default\")")
 	command.Flags().BoolVar(&local, "local-proxy", false, "connect through a \"leasehold proxy\" on the client's machine; if the cluster uses the .deb or .rpm package, also write the proxy's configuration to NAME-proxy.tar")
 	command.Flags().StringVar(&file, "out", "", "file to write (default NAME.kubeconfig)")

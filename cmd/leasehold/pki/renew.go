@@ -16,7 +16,7 @@ func pkiRenewCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "renew",
 		Short: "Renew the certificates of all nodes, or of clients",
-		Long: `Renew the certificates of all nodes that "leasehold init" created, and admin.kubeconfig. Each node has a server certificate, a peer
+		Long: `Renew admin.kubeconfig and the certificates of all nodes that "leasehold init" created. Each node has a server certificate, a peer
 certificate and, with kubeadm, a certificate for its etcd port.
 
 Run this command where you ran init, and then run "leasehold config deliver".
@@ -26,11 +26,11 @@ new files are in HOST-renewed.tar.
 
 A certificate is due for renewal in the last third of its validity period.
 
-With --clients, the command renews the due or expired certificates in kubeconfigs and in files from "leasehold pki user", unless they were
-revoked or replaced. It also re-creates missing files, updates the node list in all kubeconfigs, and prints which files to copy to the clients.
+--clients renews the client certificates that are due or expired: kubeconfigs and the files of "leasehold pki user". It skips revoked and
+replaced certificates. It also re-creates missing files, updates the node list in all kubeconfigs, and prints which files to copy to the clients.
 
-With --if-due, nothing changes unless a node or admin certificate is due. If node certificates are renewed, run the generated script renew.sh
-instead of "leasehold config deliver". The script installs the certificates on the hosts, changes no settings, and deletes itself on success.
+--if-due does nothing unless a node or admin certificate is due. If it renews node certificates, it writes the script renew.sh. Run that
+instead of "leasehold config deliver": it installs the certificates on the hosts, changes no settings, and deletes itself on success.
 
 To renew one node or change its names, use "leasehold pki node --force". To renew one client, use "leasehold kubeconfig --force".`,
 		Example: `  # Renew all nodes

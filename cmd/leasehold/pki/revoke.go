@@ -28,7 +28,7 @@ To revoke the certificates of a node, use "leasehold init --remove" or "leasehol
 	flags := command.Flags()
 	flags.StringArrayVar(&r.Users, "user", nil, "name of a user whose certificates to revoke")
 	flags.BoolVar(&r.KeepNewest, "keep-newest", false, "with --user, keep the certificate that was issued last")
-	flags.BoolVar(&r.Force, "force", false, "with --user, revoke the user's certificates even if --dir has no record of any, such as when another tool issued them")
+	flags.BoolVar(&r.Force, "force", false, "with --user, revoke even if --dir has no record of the user's certificates, such as when another tool issued them")
 	registerAuthorities(&r.Place, flags)
 	return command
 }
@@ -39,7 +39,7 @@ func pkiListCommand() *cobra.Command {
 		Use:   "list",
 		Short: "List the issued certificates",
 		Long: `List the client and peer certificates that are recorded in --dir, oldest first. An expired certificate is listed until it is replaced or
-revoked. v0.4.0 and earlier kept no records, so their certificates are listed only if found in --dir or in a kubeconfig in the working directory.
+revoked. A certificate issued by v0.4.0 or earlier is listed only if it is in --dir, or in a kubeconfig in the working directory.
 
 STATUS is valid, expired, revoked, or old-ca (signed by a CA that "leasehold pki rotate" has replaced).`,
 		Example: `  # List the certificates

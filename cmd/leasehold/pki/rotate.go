@@ -19,13 +19,14 @@ func pkiRotateCommand() *cobra.Command {
   switch   nodes and clients get certificates from the new CAs
   finish   nodes and clients stop trusting the old CAs
 
-Each phase rewrites the clients' files and lists them. Copy them to the clients and run "leasehold config deliver" before you continue: the
-next phase checks that the nodes are up to date. "finish" also checks that no client still uses the old CA. A client certificate keeps its
-name, groups and expiry date. Revoked certificates are not replaced.
+After each phase, copy the files that it lists to the clients, and run "leasehold config deliver". The next phase checks that the nodes
+are up to date. "finish" also checks that no client still uses the old CA.
+
+A client's new certificate has the same name, groups and expiry date. Revoked certificates are not replaced.
 
 To rotate to your own CAs, pass --ca-cert and --peer-ca-cert to "start", which copies the CAs to --dir.
 
-If the keys of the current CAs are lost, add --lost-keys to "start". Client certificates then come from the new CA at once, and you must give
+If the keys of the current CAs are lost, add --lost-keys to "start". The new CA then signs the client certificates from this phase on. Give
 each client a new kubeconfig before "switch". If all of --dir is lost, first rebuild it with "leasehold init --adopt".`,
 		Example: `  # Run the first phase
   leasehold pki rotate start
@@ -35,7 +36,7 @@ each client a new kubeconfig before "switch". If all of --dir is lost, first reb
 		RunE:      runE(&r.Dir, func(cmd *cobra.Command, args []string) error { return r.Run(cmd.Context(), args[0]) }),
 	}
 	registerAuthorities(&r.Place, command.Flags())
-	command.Flags().BoolVar(&r.Unchecked, "force", false, "continue even if a node is down or lacks the files of the previous rotation phase, or a client still uses the old CA")
+	command.Flags().BoolVar(&r.Unchecked, "force", false, "continue even if a node is down, a node lacks the previous phase's files, or a client still uses the old CA")
 	command.Flags().BoolVar(&r.LostKeys, "lost-keys", false, "start the rotation without the keys of the current CAs; every client needs a new kubeconfig")
 	return command
 }

@@ -112,11 +112,11 @@ The load balancer is configured only by flags. It does not read the LEASEHOLD_* 
 	}
 	flags := command.Flags()
 	flags.StringVar(&listen, "listen", "127.0.0.1:7493", "host:port to listen on for clients")
-	flags.StringVar(&nodes.path, "kubeconfig", "", "kubeconfig to read the backends and their CA from (the contexts named node-*). The file is reloaded when it changes, and its credentials are not used")
+	flags.StringVar(&nodes.path, "kubeconfig", "", "kubeconfig whose node-* contexts supply the backends and their CA. The file is reloaded when it changes. Its credentials are not used")
 	flags.StringVar(&nodes.context, "context", "", "context in --kubeconfig that selects the cluster (default the current context)")
 	flags.BoolVar(&idleChecks, "idle-checks", true, "run health checks even when no client is connected; if false, the checks stop about 10s after the last client disconnects, and resume when one connects")
 	setting.List(flags, &config.Backends, "backends", "comma-separated host:port of each node's API (required without --kubeconfig)")
-	setting.List(flags, &config.ForwardPorts, "forward-port", "port on the nodes to forward connections to, such as the etcd port. Specify one port for all backends, or one per backend. Health checks still use the ports in --backends (default the ports in --backends)")
+	setting.List(flags, &config.ForwardPorts, "forward-port", "forward connections to this port on the nodes, such as the etcd port, instead of the API port. Specify one port for all backends, or one per backend. Health checks still use the API port")
 	flags.StringVar(&caFile, "ca-file", "", "PEM file with the CA of the nodes' serving certificates (required without --kubeconfig)")
 	flags.IntVar(&config.MaxConnections, "max-connections", defaultMaxConnections, "maximum number of client connections, lowered to fit the open file limit; at the limit, a new connection replaces an idle one or waits")
 	flags.DurationVar(&config.ElectionTimeout, "election-timeout", cluster.DefaultElectionTimeout, "the nodes' --election-timeout, from which the load balancer derives its timeouts")

@@ -40,7 +40,7 @@ func loadAccessControl(config Config, logger hclog.Logger) (*accessControl, erro
 		logger:        logger,
 		authenticator: &expiryAuthenticator{auth.New(nil, config.AnonymousAuth), clientCertificates{logger: logger}},
 		localRBAC:     rbac.NewCurrent(rbac.Shipped()),
-		clusterDialer: dial.Dialer{Timeout: 30 * time.Second}, // as in client-go
+		clusterDialer: dial.Dialer{Timeout: 30 * time.Second}, // the same timeout as client-go's default dialer
 		rejections:    newRejectionTracker(logger),
 	}
 	ac.permissions = ac.localRBAC
@@ -116,7 +116,6 @@ func (ac *accessControl) loadTokens(files []reload.File) error {
 	return nil
 }
 
-// maxRBACWarnings is the maximum number of warnings that are logged each time the RBAC manifests are loaded.
 const maxRBACWarnings = 20
 
 // loadManifests replaces the RBAC policy with one built from files, the contents of --rbac-path. On error, the previous policy stays in use.
@@ -130,8 +129,8 @@ func (ac *accessControl) loadManifests(path string, files []reload.File) error {
 			return err
 		}
 	}
-	// Fail if --rbac-path is a single file that has no RBAC objects and is input for a tool such as Kustomize. In a directory such a
-	// file only causes a warning, because a kustomization.yaml may remain after the last manifest was deleted.
+	// Fail if --rbac-path is a single file with no RBAC objects that must first be rendered by a tool such as Kustomize. In a directory, such
+	// a file only causes a warning, because a kustomization.yaml may remain after the last manifest was deleted.
 	if unrendered := manifests.Unmade(); manifests.Count() == 0 && len(unrendered) > 0 && files[0].Path == path {
 		return errors.New(unrendered[0])
 	}
@@ -159,7 +158,7 @@ func (ac *accessControl) loadManifests(path string, files []reload.File) error {
 	return nil
 }
 
-// isBlank reports whether a file is empty or contains only whitespace, which can result from a failed script or a full disk.
+// isBlank reports whether a file is empty or only whitespace. Callers reject such a file, because a failed script or a full disk may have left it.
 func isBlank(file reload.File) bool {
 	text, err := textfile.Text(file.Data)
 	return err == nil && len(bytes.TrimSpace(text)) == 0

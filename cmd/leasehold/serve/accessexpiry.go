@@ -25,9 +25,9 @@ const (
 	// clientRetention is how long a user is remembered after its last request. It is long enough for a job that runs weekly.
 	clientRetention = 8 * 24 * time.Hour
 
-	maxTrackedUsers        = 16384 // maximum number of tracked users; above half of it, only users whose certificates expire soon are added
+	maxTrackedUsers        = 16384 // once half this many users are tracked, a new one is added only if its certificate is expiring or expired
 	maxExpiringCertsListed = 100
-	maxClientNameBytes     = 256 // bytes
+	maxClientNameBytes     = 256 // longer user names are truncated
 )
 
 // expiryAuthenticator is an Authenticator that records when the certificates of its users expire.
@@ -126,8 +126,8 @@ func (c *clientCertificates) record(name string, leaf *x509.Certificate, use cer
 	return true
 }
 
-// expiring lists the users whose most recently used certificate expires soon, earliest first. An expired certificate is listed only if a client
-// still presents it, because many short-lived ones are simply abandoned. As a side effect, users with no request in clientRetention are forgotten.
+// expiring lists the users whose most recently used certificate expires soon, earliest first. An expired certificate is listed only if it was used
+// after it expired, because many short-lived ones are simply abandoned. As a side effect, users with no request in clientRetention are forgotten.
 func (c *clientCertificates) expiring(now time.Time) []admin.ClientCertificate {
 	var all []admin.ClientCertificate
 	c.mu.Lock()
@@ -146,7 +146,6 @@ func (c *clientCertificates) expiring(now time.Time) []admin.ClientCertificate {
 	return all[:min(len(all), maxExpiringCertsListed)]
 }
 
-// run calls syncFromPeers periodically until ctx is canceled.
 func (c *clientCertificates) run(ctx context.Context, node *cluster.Node) {
 	ticker := time.NewTicker(peerQueryInterval)
 	defer ticker.Stop()
@@ -192,7 +191,7 @@ func (c *clientCertificates) mergeNewerUses(uses map[string]certificateUse) {
 	}
 }
 
-// encodeLastUses handles another member's syncFromPeers query. Given a JSON list of user names, it returns their last certificateUse as JSON.
+// encodeLastUses tells another member which certificate each user last presented here. It takes a JSON list of names, and returns a JSON map by name.
 func (c *clientCertificates) encodeLastUses(encodedNames string) ([]byte, error) {
 	var names []string
 	if err := json.Unmarshal([]byte(encodedNames), &names); err != nil {

@@ -46,7 +46,7 @@ func subjectOf(leaf *x509.Certificate) (name string, groups []string) {
 	return leaf.Subject.CommonName, leaf.Subject.Organization
 }
 
-// usersOf lists the users who presented a certificate from the CA whose subject is issuer. connected lists the open connections' certificates.
+// usersOf lists the recent users of certificates from the CA whose subject is issuer. connected holds the client certificates of open connections.
 func (c *clientCertificates) usersOf(issuer string, connected []*x509.Certificate, now time.Time) admin.UserList {
 	users := make(map[string]admin.User)
 	c.mu.Lock()

@@ -18,7 +18,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/auth/delegated"
 )
 
-// AuthorizationConfig describes the Kubernetes cluster that authorizes, by SubjectAccessReview, requests that local RBAC does not allow.
+// AuthorizationConfig describes the Kubernetes cluster to which the node sends a SubjectAccessReview when local RBAC does not allow a request.
 type AuthorizationConfig struct {
 	// Kubeconfig is the path of the kubeconfig for that cluster. If it is empty, only the local RBAC rules apply.
 	Kubeconfig string
@@ -51,7 +51,7 @@ func (ac *accessControl) addDelegatedAuthorization(config Config) error {
 		Rights:     ac.localRBAC,
 		AllowedTTL: config.Authorization.AllowedTTL,
 		DeniedTTL:  config.Authorization.DeniedTTL,
-		MaxWaiting: max(1, config.MaxInFlight/4), // a separate limit, because authorization happens before MaxInFlight is enforced
+		MaxWaiting: max(1, config.MaxInFlight/4), // waiting reviews need their own limit, because authorization runs before MaxInFlight is enforced
 		Answered:   ac.accessReviews.recordSuccess,
 		Failed: func(err error) {
 			ac.accessReviews.recordFailure(err)

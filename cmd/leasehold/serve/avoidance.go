@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi"
 )
 
-// Values of httpapi.AvoidHeader, which asks load balancers to prefer other nodes. Unauthenticated clients can read these values.
+// Reasons sent in httpapi.AvoidHeader, which asks load balancers to prefer other nodes. They give no details, because unauthenticated clients see them.
 const (
 	avoidStarting       = "starting"
 	avoidSettingsDiffer = "access settings differ"
@@ -22,7 +22,7 @@ func (h *startupHandler) setAvoidHeader(header http.Header) {
 	}
 }
 
-// avoidHeaderValue returns the value of httpapi.AvoidHeader, or "" if load balancers need not avoid this node. The receiver may be nil.
+// avoidHeaderValue returns the reason why load balancers should avoid this node, or "" if there is none. A nil m means that the node is starting.
 func (m *settingsMonitor) avoidHeaderValue() string {
 	if m == nil {
 		return avoidStarting
@@ -35,8 +35,8 @@ func (m *settingsMonitor) avoidHeaderValue() string {
 	return m.avoidReason
 }
 
-// checkMajorityKnown sets majorityKnown once this node knows the settings of a majority of the members, itself included. The flag is never
-// cleared, and stops the node from reporting avoidStarting. Call it only after comparing settings with the current list of members.
+// checkMajorityKnown sets majorityKnown once this node knows the settings of a majority of the members, itself included. From then on, the
+// node never reports avoidStarting again. Call it only after comparing settings with the current members, so that peerCount is up to date.
 func (m *settingsMonitor) checkMajorityKnown() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -172,7 +172,7 @@ func NodeFlags() *pflag.FlagSet {
 // register binds every field to a flag and sets the defaults.
 func (c *Config) register(flags *pflag.FlagSet) {
 	c.flags = flags
-	flags.StringVar(&c.ID, "id", "", "ID of this node; must match its peer certificate and, unless --join is set, its entry in --initial-cluster (required)")
+	flags.StringVar(&c.ID, "id", "", "ID of this node (required); must match its peer certificate. Without --join, it must also be in --initial-cluster")
 	flags.StringVar(&c.DataDir, "data-dir", "", "directory for the Raft log and snapshots (required)")
 	flags.StringVar(&c.Listen, "listen", "127.0.0.1:7443", "host:port to listen on for API requests")
 	flags.StringVar(&c.AdvertiseURL, "advertise-url", "",
@@ -207,15 +207,15 @@ func (c *Config) register(flags *pflag.FlagSet) {
 		"peer addresses (host:port) of existing members, through which a node with an empty data directory joins the cluster")
 	flags.BoolVar(&c.JoinAsNonvoter, "join-as-nonvoter", false, `with --join, remain a non-voter until "leasehold cluster promote" is run`)
 	flags.IntVar(&c.PromoteAt, "promote-at", 0,
-		"promote all non-voters to voters once this many members are reachable; for example, set it to 3 and use --join-as-nonvoter to grow a cluster from one voter to three without staying at two voters (default never)")
+		"promote all non-voters to voters once this many members are reachable; for example, 3 with --join-as-nonvoter takes a cluster from one voter straight to three (default never)")
 	flags.StringVar(&c.BootstrapMarker, "bootstrap-marker-file", "",
-		"file outside the data volume that marks the cluster as created; a node without data uses --join if the file exists, and otherwise creates the cluster from --initial-cluster")
+		"file outside the data volume that marks the cluster as created; a node without data uses --join if the file exists, and --initial-cluster if it does not")
 	flags.StringVar(&c.podUID, "pod-uid", "",
 		"UID of this node's Pod in a StatefulSet; lets the node rejoin the cluster automatically after losing its volume, or after a recovery from quorum loss")
 	flags.StringVar(&c.podKubeconfig, "pod-kubeconfig", "", "with --pod-uid, an administrator's kubeconfig that has a context for each Pod")
 	flags.BoolVar(&c.SharedCA, "shared-ca", false,
 		"use the same CA for --peer-ca-file and --client-ca-file, as with kubeadm's etcd CA; "+
-			"every client certificate from that CA is an administrator")
+			"anyone with a client certificate from that CA is an administrator")
 	flags.StringVar(&c.PeerCertFile, "peer-cert-file", "", "PEM file with the certificate that this node presents to its peers (required)")
 	flags.StringVar(&c.PeerKeyFile, "peer-key-file", "", "PEM file with the private key for --peer-cert-file (required)")
 	flags.StringVar(&c.PeerCAFile, "peer-ca-file", "", "PEM file with the CAs that sign peer certificates (required)")
@@ -236,11 +236,11 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.IntVar(&c.MaxWatches, "max-watches", 0,
 		"maximum number of open watches on the API port (default one per 128 KiB of memory, at most 20000)")
 	flags.DurationVar(&c.ShutdownDelay, "shutdown-delay", 0,
-		"how long to keep serving during shutdown while /readyz fails, so that load balancers can remove the node")
+		"at shutdown, how long to keep serving while reporting not ready, so that load balancers can remove the node")
 	flags.DurationVar(&c.ShutdownGrace, "shutdown-grace", 20*time.Second, "how long to wait for in-flight requests during shutdown")
 	flags.Var(&c.FeatureGates, "feature-gates", "feature gates, as in kube-apiserver: "+strings.Join(knownGates, ", "))
 	flags.BoolVar(&c.LenientMicroTime, "lenient-microtime", false,
-		"accept timestamps with 0 to 9 fractional digits, as JavaScript, Rust and Python write them, instead of exactly 6")
+		"accept timestamps with 0 to 9 fractional digits instead of exactly 6, for JavaScript, Rust and Python clients")
 	setting.Pairs(flags, &c.CollectExpired, "collect-expired",
 		"list of NAMESPACE=AGE pairs; in each namespace, delete the Leases that expired more than AGE ago (default none)")
 	flags.BoolVar(&c.CollectExpiredDryRun, "collect-expired-dry-run", false, "only log the Leases that --collect-expired would delete")
@@ -251,7 +251,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 		"keep a Lease in kube-system that shows that this node is running, as kube-apiserver does; "+
 			"defaults to false while any member uses --etcd-listen")
 	flags.StringVar(&c.Identity, "identity", "",
-		"string from which the name of the --publish-identity Lease is derived; must differ between nodes on one host "+
+		"string used to name the Lease that --publish-identity creates; must differ between nodes on one host "+
 			"(default the host name)")
 	c.RequestHeader.register(flags)
 	c.Authorization.register(flags)

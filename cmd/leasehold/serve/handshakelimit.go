@@ -13,7 +13,7 @@ const (
 	// handshakeQueueTimeout is how long a TLS handshake may be queued in the handshakeScheduler. Most clients give up after ten seconds, so
 	// completing an older handshake would waste CPU time.
 	handshakeQueueTimeout = 8 * time.Second
-	// A handshake write of at least minCertificateWrite bytes contains the server's certificate. A HelloRetryRequest is smaller.
+	// A write of at least minCertificateWrite bytes is taken to contain the server's certificate, and ends throttling. A HelloRetryRequest is smaller.
 	minCertificateWrite = 256 // bytes
 )
 
@@ -40,7 +40,7 @@ type handshakeConn struct {
 	net.Conn
 	scheduler       *handshakeScheduler
 	slot            atomic.Pointer[handshakeSlot] // nil while this connection holds no slot
-	certificateSent bool                          // the expensive part is over; needs no lock, as Read and Write are not concurrent until then
+	certificateSent bool                          // once set, throttling ends; no lock, as Read and Write are not concurrent before that
 	records         tlsRecordScanner              // finds the TLS record boundaries in the client's data, until certificateSent is set
 }
 

@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	// After a handshake step that took the time t, its slot stays idle for cooldownFactor*t (the cooldown). This leaves CPU time for the work that
-	// is not throttled, which is about three times as much: the rest of the handshake, client certificate verification and the first requests.
+	// After a handshake step of duration t, its slot stays idle for cooldownFactor*t (the cooldown). This leaves CPU time for the connection's
+	// unthrottled work, which takes about 3*t: the rest of the handshake, client certificate verification and the first requests.
 	cooldownFactor = 3
 	minCooldown    = 2 * time.Millisecond // shorter cooldowns are added up until they reach this value, because timers are imprecise
 	maxCooldown    = 50 * time.Millisecond
 
-	// The oldest queued handshake gets priority (see handshakeScheduler) only until it has waited for maxFIFOWait, which outlasts a Raft election.
+	// The oldest queued handshake loses its priority (see handshakeScheduler) after waiting for maxFIFOWait, which is longer than a Raft election.
 	maxFIFOWait = handshakeQueueTimeout / 2
 
-	// A handshakeSource with this many queued handshakes counts as busy. A single client opens fewer connections at once.
+	// A handshakeSource with this many queued handshakes counts as busy. The value is more than a single client opens at once.
 	busySourceWaiters = 16
 	// A busy source gets priority over another busy source only if its queue is shorter by more than a factor of smallSourceRatio. Two
 	// proxies with similar loads are therefore treated equally.
@@ -37,8 +37,8 @@ const (
 // handshakeScheduler limits the concurrent TLS handshakes of the API port and the etcd port: a handshake needs one of a fixed number of slots.
 //
 // A free slot normally goes to the newest handshake (LIFO), so that a health check or a retrying Lease holder does not wait behind thousands of
-// reconnecting clients. But every second slot goes to the oldest handshake, unless it has waited longer than maxFIFOWait and will soon time
-// out. The reason is that after a node failure the proxy reconnects leader election clients first, and pure LIFO would starve them.
+// reconnecting clients. But after a node failure the proxy reconnects leader election clients first, and pure LIFO would starve them. So every
+// second slot goes to the oldest handshake, unless that one has waited longer than maxFIFOWait and will soon time out.
 //
 // With LIFO, a source that connects faster than the node completes handshakes would starve all other sources. So while the newest handshake
 // is from a busy source (see busySourceWaiters), every second LIFO slot goes to the source with the fewest queued handshakes.
@@ -142,8 +142,8 @@ func (s *handshakeScheduler) release(slot *handshakeSlot) {
 	})
 }
 
-// yieldToRaft pauses a slot while Raft is short of CPU time. It times a Raft read barrier, and sleeps for the latency in excess of
-// minBarrierLatency. It pauses only if handshakes are queued, and only after the slot was used for barrierInterval or one round trip, whichever is longer.
+// yieldToRaft pauses a slot while Raft is short of CPU time. It times a Raft read barrier, and sleeps for the latency in excess of minBarrierLatency.
+// It does so only if handshakes are queued and the slot has been used for max(barrierInterval, minBarrierLatency) since its last pause.
 func (s *handshakeScheduler) yieldToRaft(slot *handshakeSlot) {
 	s.mu.Lock()
 	barrierDue := s.waiting.Len() > 0 && slot.usedSinceBarrier >= max(barrierInterval, s.minBarrierLatency)

@@ -33,7 +33,8 @@ func newMemoryLimiter(logger hclog.Logger) *memoryLimiter {
 	return &memoryLimiter{limit: memory.Adopt(logger), logger: logger, shedLogLimit: rate.Sometimes{Interval: 10 * time.Second}, rejectLogLimit: rate.Sometimes{Interval: time.Minute}}
 }
 
-// configureAPI sets each of the API's limits to a fraction of the memory limit, capped at its default. The fractions are tuned for 512 MiB.
+// configureAPI sets the API's limits, which are totals for all requests, to fractions of the memory limit. The fractions are tuned for 512 MiB.
+// Share(n, max) is 1/n of the memory limit, but at most max.
 func (m *memoryLimiter) configureAPI(apiConfig *httpapi.Config, node follow.Node) {
 	m.node, m.watchDispatcher = node, follow.New(node)
 	apiConfig.Follower = m.watchDispatcher
@@ -67,7 +68,8 @@ func (m *memoryLimiter) admit(r *http.Request, user string) bool {
 // run frees memory whenever the heap is near its limit, until ctx is canceled. configureAPI must be called first.
 func (m *memoryLimiter) run(ctx context.Context) {
 	m.limit.Run(ctx, func(liveBytes int64) {
-		// Normally disconnect only a user who uses much memory. Lower that threshold if the heap, excluding objects and history, exceeds half the limit.
+		// Disconnect only a user who holds at least minUserBytes. If memory other than objects and history takes over half the limit, clients are
+		// the likely cause, so lower that threshold.
 		minUserBytes := int64(m.limit / 32)
 		if liveBytes-m.node.State().Bytes()-int64(m.node.History().Bytes()) > int64(m.limit/2) {
 			minUserBytes = int64(m.limit / 1024)

@@ -52,7 +52,7 @@ func (c *MoveConfig) validate(port *EtcdConfig, found *faults) {
 	}
 	for _, endpoint := range c.Endpoints {
 		if _, ok := c.address(endpoint); !ok {
-			found.add("move-etcd-endpoints", "%q is not %shost:port; all endpoints must use the same scheme, https:// or http://", endpoint, c.scheme())
+			found.add("move-etcd-endpoints", "%q is not of the form %shost:port; all endpoints must use the same scheme, https:// or http://", endpoint, c.scheme())
 		}
 	}
 	for flag, path := range map[string]string{"move-etcd-cacert": c.CACert, "move-etcd-cert": c.Cert, "move-etcd-key": c.Key} {

@@ -10,14 +10,14 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
 )
 
-// ports are a node's listeners. etcd is nil without --etcd-listen.
+// ports are a node's listeners. The etcd listener is nil unless --etcd-listen is set.
 type ports struct {
 	api, peer, etcd net.Listener
 	scheduler       *handshakeScheduler // shared by the TLS handshakes of the API port and the etcd port
 }
 
 // openPorts opens the listeners and adds each to components, which closes them at shutdown. The open file limit bounds the total number of
-// connections. A quarter is reserved for the etcd port, so that the clients of one port cannot lock out the clients of the other.
+// connections. A quarter of them is reserved for the etcd port, so that the clients of one port cannot lock out the clients of the other.
 func openPorts(config Config, limiter *memoryLimiter, components *componentStack) (listeners ports, err error) {
 	listen := func(name, flag, address string) (net.Listener, error) {
 		listener, err := net.Listen("tcp", address)
@@ -49,7 +49,6 @@ func openPorts(config Config, limiter *memoryLimiter, components *componentStack
 	return listeners, nil
 }
 
-// connectionLimits returns the maximum number of connections to the API port and to the etcd port.
 func connectionLimits(config Config) (api, etcd int, err error) {
 	total, err := process.MaxConnections(1)
 	if config.Etcd.Listen == "" {

@@ -37,14 +37,14 @@ const (
 	maxRememberedCredentials = 16384
 )
 
-// rejectionTracker records which users' Lease requests get 401, 403 or 429, for the log and for "leasehold status". It ignores unknown users.
+// rejectionTracker records Lease requests that get 401, 403 or 429, for the log and "leasehold status". It ignores clients that it cannot identify.
 type rejectionTracker struct {
 	logger     hclog.Logger
 	logLimit   *rate.Limiter
 	hasEntries atomic.Bool // whether users is non-empty; written under mu, read without it
 
 	mu          sync.Mutex                       // guards the fields below and every rejection in users
-	users       map[string]map[string]*rejection // by user and Lease; no inner map is empty
+	users       map[string]map[string]*rejection // keyed by user, then by Lease; a user without entries is deleted
 	lastSweep   time.Time
 	credentials map[[sha256.Size]byte]string // maps the digest of credentials that were once valid to their user, to attribute later 401s
 }
@@ -73,7 +73,7 @@ func newRejectionTracker(logger hclog.Logger) *rejectionTracker {
 	}
 }
 
-// recordResponse implements httpapi.Config.Responded.
+// recordResponse records a rejected Lease request, or clears earlier rejections after a successful one. It implements httpapi.Config.Responded.
 func (t *rejectionTracker) recordResponse(r httpapi.LeaseResponse) {
 	if r.Code/100 == 2 {
 		if t.hasEntries.Load() {
@@ -87,7 +87,7 @@ func (t *rejectionTracker) recordResponse(r httpapi.LeaseResponse) {
 		return
 	case r.Code == http.StatusUnauthorized:
 		r.User = cmp.Or(r.User, t.lastKnownUser(r.Request))
-	case r.Code == http.StatusForbidden && !isListOrWatch: // a 403 for a list or watch is harmless: clients that wait for a Lease fall back to polling
+	case r.Code == http.StatusForbidden && !isListOrWatch: // record a 403, except for a list or watch: those clients fall back to polling
 	case r.Code == http.StatusTooManyRequests:
 	default:
 		return
@@ -98,7 +98,7 @@ func (t *rejectionTracker) recordResponse(r httpapi.LeaseResponse) {
 	}
 }
 
-// etcdClientNotAllowed implements etcd.Config.Unlisted: it records a certificate whose common name is not in --etcd-client-names.
+// etcdClientNotAllowed records the rejection of a certificate whose common name is not in --etcd-client-names. It implements etcd.Config.Unlisted.
 func (t *rejectionTracker) etcdClientNotAllowed(name string) {
 	t.add(admin.Rejection{User: name, Code: http.StatusForbidden, EtcdPort: true}, false)
 }
@@ -125,8 +125,8 @@ func (t *rejectionTracker) etcdHandshakeFailed(err error, cas *x509.CertPool) {
 	}
 }
 
-// add records a rejection. reportNow reports it without waiting for minRejectionsToReport. If the user has too many entries, add evicts the recovered
-// entries. Only with reportNow does it also evict unreported entries: otherwise they would keep replacing each other and never be reported.
+// add records a rejection. If reportNow is set, it is reported without waiting for minRejectionsToReport. When the user has too many entries, add
+// evicts those marked recovered. It evicts unreported entries only for reportNow: if every new entry could, none might last until it is reported.
 func (t *rejectionTracker) add(next admin.Rejection, reportNow bool) {
 	next.User, next.Last = truncateName(next.User), time.Now()
 	t.mu.Lock()
@@ -175,7 +175,7 @@ func (t *rejectionTracker) recordSuccess(r httpapi.LeaseResponse) {
 		return
 	}
 	requested, isWrite := leaseKey(r.Namespace, r.Name), r.Verb == "create" || r.Verb == "update" || r.Verb == "patch"
-	for _, lease := range []string{requested, leaseKey(r.Namespace, "")} { // a rejected create may have no name
+	for _, lease := range []string{requested, leaseKey(r.Namespace, "")} { // also check the entry without a name, which a rejected create may have left
 		switch entry := leases[lease]; {
 		case entry == nil, entry.Verb != r.Verb && !(isWrite && lease == requested):
 		case entry.Code == http.StatusUnauthorized:
@@ -247,7 +247,7 @@ func (t *rejectionTracker) lastKnownUser(r *http.Request) string {
 	user := t.credentials[digest]
 	t.mu.Unlock()
 	if user == "" {
-		if user = memory.UserOf(r); user != "" { // an unknown token, probably rotated: use the user who last authenticated on this connection
+		if user = memory.UserOf(r); user != "" { // the token was probably rotated, so use this connection's last authenticated user
 			t.rememberCredentials(r, user)
 		}
 	}

@@ -139,7 +139,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	access.authenticator.Authorities = certificates.ClientAuthorities
 	access.authenticator.Revocations = certificates.ClientRevocations
 	if config.SharedCA {
-		access.authenticator.CertificateGroups = []string{auth.Masters} // make all certificate users admins: they could join as peers anyway
+		access.authenticator.CertificateGroups = []string{auth.Masters} // with a shared CA, any client could join as a peer, so make them all admins
 	}
 	access.authenticator.TrustFrontProxy(config.RequestHeader.FrontProxy, certificates.FrontProxyAuthorities)
 	components.addWithStopTimeout(process.ReadGrace, "token and RBAC reloader", access.start())
@@ -200,8 +200,8 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	ports.scheduler.setReadBarrier(node.Barrier)
 	quotaNode := newQuotaEnforcingNode(node, config.QuotaBytes, dataVolume)
 	store := newDrainableStore(quotaNode)
-	// Components stop in reverse order, so the following ones outlive the Raft node: the status stays available until the node has closed, and a
-	// slow backup does not delay the leadership transfer. Do not return until the "node" component is added below: nothing else closes the node.
+	// The next components are added before "node", so they stop after it: the status stays available until the node has closed, and a slow backup
+	// does not delay the leadership transfer. Do not return before "node" is added below, because nothing else would close the node.
 	components.add("member settings comparison", nodeStatus.start(ctx, node))
 	components.addWithStopTimeout(process.ReadGrace, "status socket", admin.ServeLocally(config.DataDir, nodeStatus.memberStatuses, logger))
 	backupMetrics, stopBackups := startBackups(ctx, store, node.ClusterID, node.Ancestry, &config, logger)
@@ -261,7 +261,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 		nodeStatus.shuttingDown.Store(true)
 		store.drainWatches(min(reconnect.Period(limiter.clients.Count()), maxDuration), elections.waitUntilNoPeerServes)
 	}
-	components.add("watches", func() { closeWatches(reconnect.Longest) }) // added last, so stopped first: closing the watches gradually takes longest
+	components.add("watches", func() { closeWatches(reconnect.Longest) }) // added last so that it stops first, because draining the watches takes longest
 	logger.Info("serving", "version", version.Number, "id", config.ID, "url", config.AdvertiseURL, "peers", config.PeerListen,
 		"memory", int64(limiter.limit), "quota", config.QuotaBytes, "max_connections", limiter.clients.Max)
 	// Report readiness to systemd without waiting for a quorum. Otherwise, starting the first of three nodes would time out.
@@ -273,7 +273,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	case err = <-serveErrors:
 	case <-removal.requested:
 		if config.podUID != "" {
-			// Record that the node was a member while running in this Pod, so that it stays removed. If the write fails, the node rejoins later.
+			// Record this Pod's UID, so that the removed node does not rejoin if it restarts in the same Pod. If the write fails, it may rejoin.
 			_ = pod.RecordService()
 		}
 		closeWatches(removalWatchClosePeriod)
@@ -320,7 +320,7 @@ func newAPIHandler(store httpapi.Store, node *cluster.Node, elections *electionO
 		Electing:      elections.inProgress,
 		Responded:     access.rejections.recordResponse,
 
-		Reauthenticator:     access.authenticator.Authenticator, // unwrapped, so that rechecking a watch does not count as a certificate use
+		Reauthenticator:     access.authenticator.Authenticator, // bypasses certificate usage tracking, which watch rechecks would distort
 		MaxWatchConnections: connections - connections/4,
 		ShardedListAndWatch: config.FeatureGates.enabled(gateShards),
 		CBOR:                config.FeatureGates.enabled(gateCBOR),

@@ -56,8 +56,8 @@ func drain(server *apiServer, stopEtcd func(), config Config, logger hclog.Logge
 		return
 	}
 	if config.ShutdownDelay > 0 {
-		// Send "Connection: close" after two health check intervals. By then the load balancer routes reconnecting clients to other nodes, but has
-		// not yet closed their connections to this node.
+		// Start sending "Connection: close" after two health check intervals. By then the load balancer has seen that this node is not ready, so
+		// clients reconnect to other nodes, but it has not yet cut their existing connections.
 		defer time.AfterFunc(2*cluster.TimingOf(config.ElectionTimeout).CheckEvery, func() { server.keepAliveDisabled.Store(true) }).Stop()
 		time.Sleep(config.ShutdownDelay)
 	}
@@ -86,9 +86,9 @@ type drainableStore struct {
 	closeGroup [watchGroups]chan struct{} // closing element i terminates the watches in group i; drainWatches closes them one by one
 
 	mu           sync.Mutex                 // guards the fields below
-	isDraining   bool                       // whether the channel draining has been closed
+	isDraining   bool                       // true once s.draining is closed
 	storeServing <-chan struct{}            // the channel that the wrapped Store.Serving last returned
-	groupServing [watchGroups]chan struct{} // the channels that Serving returns; closing storeServing or closeGroup[i] closes element i
+	groupServing [watchGroups]chan struct{} // Serving returns one of these; element i is closed when storeServing or closeGroup[i] is
 	goroutines   sync.WaitGroup             // the goroutines started by Serving and drainWatches
 }
 
@@ -141,7 +141,7 @@ func (s *drainableStore) Ready() error {
 	}
 }
 
-// Serving returns a channel that is closed when the node stops being ready, or when drainWatches reaches the caller's watch group.
+// Serving assigns the caller to a random group. The returned channel is closed when drainWatches reaches that group, or the wrapped store stops serving.
 func (s *drainableStore) Serving() <-chan struct{} {
 	storeServing := s.Store.Serving()
 	select {

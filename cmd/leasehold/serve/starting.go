@@ -14,11 +14,11 @@ import (
 // checks succeed, and all other requests get 503. After setAPIHandler, it forwards requests to the API handler.
 type startupHandler struct {
 	access           *accessControl
-	peerSettings     *settingsMonitor             // compares this node's settings with the other members'; set before setAPIHandler is called
-	podDNSMayBeStale func() bool                  // whether DNS caches may have the previous Pod's IP; nil outside a Pod; set before setAPIHandler
+	peerSettings     *settingsMonitor             // compares this node's settings with its peers'; must be set before setAPIHandler
+	podDNSMayBeStale func() bool                  // whether DNS may still return the previous Pod's IP (nil outside a Pod); set before setAPIHandler
 	apiHandler       atomic.Pointer[http.Handler] // nil until startup is complete
 	diskErr          atomic.Pointer[error]        // why the disk rejects writes; nil if it accepts them
-	podWaitReason    atomic.Value                 // string: what startup is waiting for, if the node runs in a Pod
+	podWaitReason    atomic.Value                 // holds a string that says what startup is waiting for; used only in a Pod
 }
 
 func (h *startupHandler) setPodWaitReason(reason string) { h.podWaitReason.Store(reason) }
@@ -57,7 +57,7 @@ func (h *startupHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	switch r.URL.Path {
 	case "/livez", "/healthz":
-		_, _ = io.WriteString(w, "ok") // fails only if the client has disconnected
+		_, _ = io.WriteString(w, "ok") // an error only means that the client has disconnected
 	default:
 		w.Header().Set("Retry-After", "1")
 		w.WriteHeader(http.StatusServiceUnavailable)

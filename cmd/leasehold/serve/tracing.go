@@ -36,7 +36,7 @@ func (c *TracingConfig) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.Endpoint, "tracing-endpoint", "",
 		"OpenTelemetry collector to send traces to over OTLP/gRPC: host:port, or https://host:port for TLS (default disabled)")
 	flags.IntVar(&c.RatePerMillion, "tracing-sampling-rate-per-million", 1000,
-		"requests to trace per million; applies only to requests without a traceparent header")
+		"how many of every million requests to trace; applies only to requests without a traceparent header")
 }
 
 func (c *TracingConfig) validate(found *faults) {

@@ -81,7 +81,7 @@ var (
 	reloadFailures = prometheus.NewDesc("leasehold_certificate_reload_failures_total",
 		"Failed reloads of changed certificate files.", []string{"certificate"}, nil)
 	stale = prometheus.NewDesc("leasehold_certificate_stale",
-		"1 if the certificate's files are invalid and their previous contents are still in use.", []string{"certificate"}, nil)
+		"1 if the certificate's files are invalid, so the node still uses the last valid version.", []string{"certificate"}, nil)
 )
 
 // Describe implements prometheus.Collector.

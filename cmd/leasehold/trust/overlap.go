@@ -89,7 +89,7 @@ func (k *Keeper) findOverlaps(now inUse) []Overlap {
 		cause := known.Overlap(pair.a.file.String(), pair.a.authorities.Certificates(), pair.b.file.String(), pair.b.authorities.Certificates())
 		if cause != "" && !pair.byName {
 			all = append(all, Overlap{[2]string{pair.a.file.Flag, pair.b.file.Flag}, fmt.Sprintf(
-				"%s, so %s. If the two kinds of certificates are issued by different intermediate CAs, keep only the issuing intermediate CA in each file, and remove the parent CAs. Otherwise, %s. Changed files are reloaded without a restart",
+				"%s, so %s. If each kind of certificate has its own intermediate CA, keep only that CA in its CA file. Otherwise, %s. Changed files are reloaded without a restart",
 				cause, pair.harm, pair.remedy)})
 		}
 	}

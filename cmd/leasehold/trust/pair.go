@@ -136,9 +136,9 @@ func checkPeer(id string, at files, pair *tls.Certificate, authorities *Authorit
 		switch {
 		case err == nil, errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-			return fmt.Errorf("%s: not valid for both server and client authentication: issue a certificate with both extended key usages", at.cert)
+			return fmt.Errorf("%s: not valid for both server and client authentication: issue a certificate with the extended key usages serverAuth and clientAuth", at.cert)
 		default:
-			return fmt.Errorf("%s: not signed by a CA in %s: first add the certificate's CA to that CA file on all nodes (%w)",
+			return fmt.Errorf("%s: not signed by a CA in %s: first add the certificate's CA to that file on all nodes, then use the certificate (%w)",
 				at.cert, at.authorities, err)
 		}
 	}

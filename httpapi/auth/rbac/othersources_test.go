@@ -80,5 +80,5 @@ rules: [{apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [
 	assert.Empty(t, policy(t, strings.Replace(whole, "LABEL", "true", 1)).Warnings())
 	warnings := policy(t, strings.Replace(whole, "LABEL", "false", 1)).Warnings()
 	require.Len(t, warnings, 1)
-	assert.Contains(t, warnings[0], `ClusterRole "whole": its aggregationRule replaces its own rules`)
+	assert.Contains(t, warnings[0], `ClusterRole "whole": its rules are ignored because it has an aggregationRule`)
 }

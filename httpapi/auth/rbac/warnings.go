@@ -36,7 +36,7 @@ func (m *Manifests) warnings(all *Manifests) []string {
 	aggregation := newAggregation(all.ClusterRoles)
 	for _, one := range m.ClusterRoles {
 		if one.Object.AggregationRule != nil && aggregation.overruled(one.Object) {
-			found = append(found, fmt.Sprintf("%s: ClusterRole %q: its aggregationRule replaces its own rules with those of the selected ClusterRoles, which grant fewer permissions. Add the missing ClusterRoles, or remove the aggregationRule", one.Source, one.Object.Name))
+			found = append(found, fmt.Sprintf("%s: ClusterRole %q: its rules are ignored because it has an aggregationRule, and the aggregated ClusterRoles grant fewer permissions. Add the missing ClusterRoles, or remove the aggregationRule", one.Source, one.Object.Name))
 		}
 		found = append(found, ruleWarnings(one.Source, fmt.Sprintf("ClusterRole %q", one.Object.Name), one.Object.Rules)...)
 	}

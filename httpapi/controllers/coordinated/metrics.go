@@ -24,8 +24,8 @@ func NewMetrics() *Metrics {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: "leasehold_coordinated_" + name, Help: help})
 	}
 	m := &Metrics{
-		elections: vector("elections_total", "Decisions in coordinated leader election. The decision is elected (holder set), preferred (preferredHolder set), cleared (preferredHolder removed) or ended (Lease deleted). "+
-			"The outcome is done, refused (write conflict) or failed. If no holder can be elected, the decision is trouble, and the outcome is no_answer (no candidate responds) or strategies_disagree (candidates request different strategies).", "decision", "outcome"),
+		elections: vector("elections_total", "Coordinated leader election actions, by decision: elected (holder set), preferred (preferredHolder set), cleared (preferredHolder removed), ended (Lease deleted) or trouble (nobody electable). "+
+			"Outcomes: done, refused (write conflict) or failed. Outcomes of trouble: no_answer (no candidate responds) or strategies_disagree.", "decision", "outcome"),
 		pings: vector("pings_total", "Liveness pings of LeaseCandidates (writes of spec.pingTime), by outcome: sent, refused (write conflict) or failed. Each sent ping is counted again later, as answered or silent (no response).", "outcome"),
 		removed: vector("candidates_removed_total", "Deletions of expired LeaseCandidates, by outcome: done, refused (the candidate was renewed first) or failed.",
 			"outcome"),

@@ -15,7 +15,7 @@ func NewMetrics() *Metrics {
 			Name: "leasehold_expired_collected_total", Help: "Attempts to delete expired Leases, by outcome: removed, marked (waiting for finalizers), overtaken (the Lease was updated before the deletion) or failed.",
 		}, []string{"namespace", "outcome"}),
 		due: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "leasehold_expired_due", Help: "Expired Leases that were due for deletion in the last scan, by namespace. Only the leader reports this metric.",
+			Name: "leasehold_expired_due", Help: "Expired Leases that the last scan found due for deletion, by namespace. Only the leader reports this metric.",
 		}, []string{"namespace"}),
 	}
 }

@@ -73,7 +73,7 @@ func (t *tally) value(size int) {
 	case in.members > MaxElements:
 		t.err = exceeded("more than %d elements in one list", MaxElements)
 	case t.nested > MaxNested:
-		t.err = exceeded("too much deeply nested data (the limit is %d bytes; each value counts as its size times its depth, plus the length of its parent keys)", MaxNested)
+		t.err = exceeded("too much deeply nested data (the limit is %d bytes, weighted by nesting depth and key length): flatten or shrink the object", MaxNested)
 	}
 }
 

@@ -219,7 +219,7 @@ func (f *fleet) settle(ctx context.Context) error {
 			for _, h := range behind {
 				h.acknowledge(time.Time{}) // ends its open gap
 			}
-			return fmt.Errorf("after %s, %d of %d simulated hosts are still not renewing or watching their Leases", settleWithin, len(behind), len(f.hosts))
+			return fmt.Errorf("after %s, %d of %d simulated hosts still fail to renew or to watch their Leases", settleWithin, len(behind), len(f.hosts))
 		}
 	}
 	return ctx.Err()

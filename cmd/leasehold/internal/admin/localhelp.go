@@ -38,9 +38,9 @@ func explainLocally(dir string, err error) error {
 	case missing != nil || !info.IsDir():
 		return fmt.Errorf("--data-dir: %s is not a directory", name)
 	case inUse:
-		return starting{fmt.Errorf("--data-dir: the node that uses %s does not respond on its status socket. The node may still be starting, be an older version, or have failed to create the socket.\nTry again, check the node's log, or use a kubeconfig. %s", name, whereKubeconfig)}
+		return starting{fmt.Errorf("--data-dir: the node that uses %s does not respond on its status socket. It may still be starting, its version may be too old, or it may have failed to create the socket.\nTry again, check the node's log, or use a kubeconfig. %s", name, whereKubeconfig)}
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
-		return starting{fmt.Errorf("--data-dir: no node is running with %s. Start the node. If you already did, check its log", name)}
+		return starting{fmt.Errorf("--data-dir: no node is running with %s. Start the node, or check its log if it failed to start", name)}
 	}
 	return starting{fmt.Errorf("--data-dir: failed to query the node that uses %s: %w", name, err)}
 }

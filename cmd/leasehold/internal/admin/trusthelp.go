@@ -35,7 +35,7 @@ func explainTrust(err error) error {
 		return fmt.Errorf("%w: it is valid for %s, not for %s. Use a valid name in the kubeconfig, or add the missing name to the certificate with `%s`",
 			ErrUntrusted, printable.Line(strings.Join(ca.Names(leaf), ", ")), printable.Line(names.Host), issueCommand(leaf, names.Host))
 	case errors.As(refused.Err, &authority):
-		return fmt.Errorf("%w: it is signed by %q, a CA that is not in the kubeconfig. Check that this is the right cluster. If so, create a new kubeconfig with `leasehold kubeconfig --force` on the host that has that CA's key",
+		return fmt.Errorf("%w: it is signed by %q, a CA that is not in the kubeconfig. Check that this is the right cluster. If so, run `leasehold kubeconfig --force` on the host with the CA's key",
 			ErrUntrusted, leaf.Issuer.CommonName)
 	case errors.As(refused.Err, &invalid) && invalid.Reason == x509.Expired && time.Now().After(leaf.NotAfter):
 		return fmt.Errorf("%w: it expired at %s. Run `leasehold pki renew` and `leasehold config deliver`. To renew only this certificate, run `%s` and install the new certificate on the node",

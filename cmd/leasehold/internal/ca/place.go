@@ -68,7 +68,7 @@ func (p *Place) AddNode(out *fileset.Set, dir string, server, peer x509.Certific
 		return err
 	}
 	if err := p.AddPair(out, filepath.Join(dir, "peer"), peer, trusted.Peers.By); err != nil {
-		return fmt.Errorf("failed to issue the peer certificate, which has the node ID as its DNS name: %w", err)
+		return fmt.Errorf("failed to issue the peer certificate (its DNS name is the node ID): %w", err)
 	}
 	out.Public(filepath.Join(dir, "ca.crt"), Encode(trusted.Users.Trusted))
 	out.Public(filepath.Join(dir, "peer-ca.crt"), Encode(trusted.Peers.Trusted))

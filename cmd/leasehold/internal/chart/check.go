@@ -53,8 +53,8 @@ func checkCommand(node NodeCheck) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "check",
 		Short: "Check that a Helm upgrade or rollback keeps the quorum",
-		Long: `Fail if a Helm upgrade or rollback would prevent the nodes from starting, cause a loss of quorum, or start the nodes without a
-requested restore. If the change is safe and deletes Pods, remove those Pods' members from the Leasehold cluster.`,
+		Long: `Check a Helm upgrade or rollback. The check fails if the nodes could not start, quorum would be lost, or a requested restore
+would be skipped. If a safe change deletes Pods, the command also removes their nodes from the Leasehold cluster.`,
 		Example: `  # Prepare a change to three replicas
   leasehold chart check -n locks --name leasehold --selector app=leasehold \
     --domain leasehold-peers.locks.svc.cluster.local --ca-dir /etc/leasehold \
@@ -98,10 +98,10 @@ requested restore. If the change is safe and deletes Pods, remove those Pods' me
 	flags.StringArrayVar(&revoked, "revoke", nil, "line that the Helm upgrade adds to the certificate revocation list")
 	flags.StringVar(&inUseDir, "in-use-dir", "/etc/leasehold-in-use", "directory with the nodes' current certificates, one SECRET.pem file per Secret; the check fails if --revoke lists one of them")
 	flags.StringVar(&config, "node-config", "", "configuration file that a node will use after the Helm upgrade or rollback")
-	flags.StringArrayVar(&mounts, "mount", nil, "path that is mounted in the nodes' Pods but not in this Job's Pod; files below this path that --node-config refers to are assumed to exist")
+	flags.StringArrayVar(&mounts, "mount", nil, "path mounted in the nodes' Pods but not in this Job's Pod; the check assumes that files under it exist")
 	flags.StringArrayVar(&writable, "writable-mount", nil, "like --mount, for a directory in which the nodes can write")
 	flags.StringVar(&c.runningDir, "running-dir", "", "directory where the nodes' current ConfigMap (before the change) is mounted")
-	flags.StringVar(&c.ownPod, "pod", "", "name of the Pod that runs this command, used to find the image that the nodes will run after the change")
+	flags.StringVar(&c.ownPod, "pod", "", "name of this command's own Pod; its image is taken as the nodes' new image")
 	flags.StringArrayVar(&c.rerun, "rerun", nil, "name of a Job to delete if the check passes, so that Helm creates and runs the Job again")
 	return command
 }

@@ -27,7 +27,7 @@ func (p *secretPlan) readRevoked(ctx context.Context, name string, clients famil
 	}
 	for _, one := range clients.leaves {
 		if _, valid := p.issueTime(one); !valid {
-			fmt.Fprintf(out, "warning: secret %s is unusable, because the revocation list in secret %s revokes its user, so even a newly issued certificate for that user is rejected\n", one.secret, name)
+			fmt.Fprintf(out, "warning: secret %s is unusable: its user is revoked in secret %s. A new certificate for that user would be rejected too\n", one.secret, name)
 		}
 	}
 	return nil

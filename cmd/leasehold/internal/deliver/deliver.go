@@ -123,7 +123,7 @@ func (d *Delivery) rejection() error {
 	missing := d.ids(func(h *Host) bool { return h.New && h.err != nil })
 	switch {
 	case !slices.ContainsFunc(d.Hosts, (*Host).reachedMember) && slices.ContainsFunc(d.Hosts, func(h *Host) bool { return !h.New }):
-		return errors.New("failed to check the change on any existing host of the cluster")
+		return errors.New("none of the cluster's existing hosts could check the change")
 	case len(rejecting) > 0 && d.Only == "":
 		return fmt.Errorf("the bundle was rejected by %s", strings.Join(rejecting, ", "))
 	case len(rejecting) > 0 && d.DryRun:
@@ -159,7 +159,7 @@ func (d *Delivery) install(ctx context.Context, h *Host) {
 	case h.New && (h.unchecked() || !h.report.Revokes):
 	case h.unchecked():
 		if d.removed || slices.ContainsFunc(reports, func(r *preview.Report) bool { return r.Revokes }) {
-			fmt.Fprintf(d.Out, "%s: warning: this node may still accept the revoked certificates, because its version of leasehold cannot install revocations without the rest of the change\n", h.ID)
+			fmt.Fprintf(d.Out, "%s: warning: this node may still accept the revoked certificates, because its version of leasehold is too old to install revocations separately\n", h.ID)
 		}
 	case d.removed:
 		h.answer(ctx, d, answerRevokeRemoved)

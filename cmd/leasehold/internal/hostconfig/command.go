@@ -25,19 +25,20 @@ func InstallCommand(checks Checks) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "install BUNDLE",
 		Short: "Install a configuration archive (bundle) on this host",
-		Long: `Validate a bundle and install its files on this host, in /etc (or in the working directory, if init used --no-package).
+		Long: `Validate a bundle and install its files on this host, in /etc (or in the working directory, after "leasehold init --no-package").
 "leasehold config deliver" runs this command on each host. The output says if a service needs a restart.
 
 Without --force, the command changes nothing if:
 
   - the node or a proxy, running as its service user, would fail to start with the new files;
   - a file was edited on this host, and "leasehold config adopt" has not imported the edit;
-  - the bundle is older than the installed one, is from an outdated copy of the pki directory, or lacks a certificate revocation that the host has;
+  - the bundle is older than the installed one, or is from an outdated copy of the pki directory;
+  - the bundle lacks one of the host's certificate revocations;
   - the bundle is for another node or cluster;
   - the bundle changes data-dir to a directory without the node's data;
   - the bundle revokes the certificates of a node that is still a member.
 
-Revoked certificates stay revoked even with --force, except those that --unrevoke names.`,
+--force does not undo revocations; use --unrevoke for that.`,
 		Example: `  # Show what this host's bundle would change
   sudo leasehold config install --dry-run host1.bundle
 
@@ -58,11 +59,11 @@ Revoked certificates stay revoked even with --force, except those that --unrevok
 	}
 	flags := command.Flags()
 	flags.BoolVar(&dryRun, "dry-run", false, "only check the bundle and print the changes; exit with 0 if nothing would change, 3 if something would, and 4 if a user would lose a permission")
-	flags.StringVarP(&format, "output", "o", "", "with --dry-run, set to \"json\" to print the result as one line of JSON")
+	flags.StringVarP(&format, "output", "o", "", "output format for --dry-run: \"json\" prints one line of JSON")
 	flags.BoolVar(&i.force, "force", false, "install the bundle even if the safety checks fail; locally edited files are backed up")
 	flags.StringVar(&i.only, "only", "", `install only one part of the bundle, even if the host has local edits: "revocations" (newly revoked certificates) or "certificates" (the node's renewed certificates)`)
 	flags.StringArrayVar(&i.unrevoke, "unrevoke", nil, "allow undoing the revocation of this user, node ID or certificate fingerprint")
-	flags.StringVar(&i.removed, "removed", "", "with --dry-run or --only, ID of a node to treat as already removed from the cluster")
+	flags.StringVar(&i.removed, "removed", "", "treat this node ID as already removed from the cluster (for --dry-run or --only)")
 	flags.StringVar(&i.root, "root", "", rootUsage)
 	return command
 }

@@ -141,7 +141,7 @@ func (i *installer) guardMembers(ctx context.Context) error {
 		}
 		if time.Now().After(deadline) {
 			return fmt.Errorf("the bundle revokes %q, which is still a member of the cluster\nto remove that node, run `leasehold cluster remove`. To keep it:\n"+
-				"  1. in cluster.yaml, delete its line \"retired: true\" and the entry of any replacement node\n  2. run `leasehold config deliver`", status.Members[k].ID)
+				"  1. in cluster.yaml, delete its \"retired: true\" line. If you added a replacement node, delete that node's entry too\n  2. run `leasehold config deliver`", status.Members[k].ID)
 		}
 	}
 }

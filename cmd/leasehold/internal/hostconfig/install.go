@@ -305,7 +305,7 @@ func (i *installer) tell(status *admin.Node) {
 		i.say("RESTART NEEDED for %s: restart the nodes one at a time, while all others are ready", strings.Join(keys, ", "))
 	}
 	if slices.ContainsFunc(keys, func(key string) bool { return settings.Of(key).Access() && key != "revocation-file" }) {
-		i.say("warning: until it restarts, this node keeps its previous authentication and authorization settings, and still uses the files named in those previous settings")
+		i.say("warning: until it restarts, this node keeps its previous authentication and authorization settings, including their file paths")
 	}
 	if slices.Contains(keys, "revocation-file") {
 		i.say("warning: until it restarts, this node accepts revoked certificates")

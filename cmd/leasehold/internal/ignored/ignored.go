@@ -32,7 +32,7 @@ const (
 	otherUser   = "the user differs from the current context's; give all contexts the same user"
 	otherFile   = "the context is in another kubeconfig file; put all contexts in one file"
 	otherCAs    = "the CAs differ from the current context's; give all contexts the same CAs"
-	otherURL    = "the scheme or path of the server differs from the current context's; correct the URL"
+	otherURL    = "the scheme or path in the server URL differs from the current context's; correct the URL"
 	unreadable  = "the context is invalid; correct its cluster entry"
 	rivalFormat = "context %q has the same user and CAs, so it is unclear which cluster the nodes belong to; select a node-* context, or rename the current context to \"cluster\" to mark it as the nodes' load balancer"
 )

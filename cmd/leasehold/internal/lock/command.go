@@ -48,8 +48,8 @@ type options struct {
 
 const long = `Run a command while holding a Lease, so that only one host runs it at a time: a distributed lock for cron jobs and services.
 
-lock waits for the Lease, starts the command, and releases the Lease when the command and its child processes have exited. If it cannot
-renew the Lease, it terminates them before another host can take over. The command gets a fencing token in LEASE_TOKEN. To see where the command
+lock waits for the Lease, starts the command, and releases the Lease when the command and its child processes have exited. If lock cannot
+renew the Lease, it terminates those processes before another host can take over. The command gets a fencing token in LEASE_TOKEN. To see where the command
 last ran and whether it succeeded, use "leasehold leases NAME".
 
 lock works with Leasehold and with any Kubernetes cluster, and needs permission to get, watch, create and update the Lease. On Leasehold,
@@ -116,16 +116,16 @@ func Command() *cobra.Command {
 	o.kube.Add(command)
 	flags := command.Flags()
 	flags.DurationVar(&o.duration, "duration", shortestDuration,
-		"Lease duration: how long others wait after the holder stops renewing, in whole seconds from 15s to 24h")
+		"Lease duration (15s to 24h, in whole seconds): how long others wait to take over if the holder stops renewing")
 	flags.DurationVar(&o.wait, "wait", 0, "exit with status 75 if another client is still renewing the Lease after this long, such as 0 or 5m (default no limit)")
 	flags.DurationVar(&o.gracePeriod, "grace-period", defaultGracePeriod,
-		"how long child processes may keep running after the command exits; the Lease stays held meanwhile. If lock is stopped by a signal such as SIGTERM, they have the same time to exit before they are killed")
+		"how long child processes may keep running after the command exits, even if a signal such as SIGTERM stopped it. The Lease stays held meanwhile")
 	flags.BoolVar(&o.keepDetached, "keep-detached", false,
 		"if the command exits on its own, let its detached (setsid) processes, such as gpg-agent or a shared ssh connection, keep running without the Lease")
 	flags.StringVar(&o.signalMode, "signal-mode", signalGroup,
 		`where to forward signals: "group" (the command's process group) or "command" (only the command's own process). With "command", HUP, USR1 and USR2 are ignored while waiting for the Lease`)
 	flags.StringVar(&o.once, "once", "",
-		"run the command at most once for this key, such as today's date, even if the run fails. The command is skipped unless the key sorts after the last key used")
+		"run the command at most once per key, such as today's date. A failed run counts. The key must sort after the previous key, or the command is skipped")
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "print only warnings and errors")
 	flags.StringVarP(&o.namespace, "namespace", "n", "", "namespace of the Lease (default the kubeconfig context's namespace, or \"default\")")
 	return command

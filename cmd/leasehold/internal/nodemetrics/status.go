@@ -48,7 +48,7 @@ func nodeGauges() []nodeGauge {
 		{"leasehold_raft_first_index", "First log index stored. A member that is missing earlier entries needs a snapshot.", func(s *cluster.Status) float64 { return float64(s.FirstIndex) }},
 		{"leasehold_raft_last_index", "Last log index stored.", func(s *cluster.Status) float64 { return float64(s.LastIndex) }},
 		{"leasehold_raft_snapshot_index", "Last log index in a snapshot.", func(s *cluster.Status) float64 { return float64(s.SnapshotIndex) }},
-		{"leasehold_agreed_index", "Last log index at which this node's data matched that of a majority of the members. Compared once a minute; 0 until the first match.", func(s *cluster.Status) float64 { return float64(s.AgreedIndex) }},
+		{"leasehold_agreed_index", "Last log index at which a majority of the members had the same data as this node. Checked once a minute; 0 until the first match.", func(s *cluster.Status) float64 { return float64(s.AgreedIndex) }},
 		{"leasehold_raft_last_contact_seconds", "Time since the last contact with the leader; 0 on the leader, +Inf if there was none since the node started.", lastContact},
 	}
 }
@@ -78,7 +78,7 @@ func clusterInfo() *prometheus.Desc {
 
 func formerServing() *prometheus.Desc {
 	return prometheus.NewDesc("leasehold_former_member_serving",
-		"1 for each peer address that was a member before a recovery or restore, and now serves a different cluster. Normally absent.", []string{"address"}, nil)
+		"1 for each former member that now serves a different cluster. Former members are those from before a recovery or restore. Normally absent.", []string{"address"}, nil)
 }
 
 // Describe implements prometheus.Collector.

@@ -174,7 +174,7 @@ func (p *Pod) RemoveFormerMember(ctx context.Context) error {
 		}
 		if err.Error() != reported {
 			reported = err.Error()
-			p.Logger.Warn("cannot replace the old member yet: this node lost its data, and can rejoin only after the old member with the same ID is removed", "reason", err)
+			p.Logger.Warn("cannot replace the old member yet: this node lost its data, so its old membership must be removed before it can rejoin", "reason", err)
 		}
 	}
 	return ctx.Err()

@@ -112,7 +112,7 @@ func parseEntry(line string) (entry Entry, err error) {
 	}
 	if fields[3] != "" {
 		if entry.Before, err = time.Parse(time.RFC3339, fields[3]); err != nil {
-			return entry, fmt.Errorf("%.40q is not a time such as 2027-01-31T12:00:00Z; put a name that has spaces in double quotes", fields[3])
+			return entry, fmt.Errorf("%.40q is not a time such as 2027-01-31T12:00:00Z; if the name has spaces, put it in double quotes", fields[3])
 		}
 	}
 	return entry, nil

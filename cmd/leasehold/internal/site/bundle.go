@@ -190,7 +190,7 @@ func (d builder) defaults(node Node) (bundle.Files, error) {
 		if files[home.Name(name)] = data; isCAFile(name) {
 			wanted, _ := d.Out.Read(d.source(name)) // it is usually missing
 			if removed := ca.WithoutCAs(d.removedCAs(), wanted); len(ca.WithoutCAs(data, removed)) < len(ca.WithoutCAs(data, nil)) {
-				return nil, fmt.Errorf("%s contains a CA that was rotated out; restore the latest version of the file. To trust the old CA again instead, add its certificate to %s",
+				return nil, fmt.Errorf("%s contains a CA that was rotated out; restore the latest version of the file. Or, to trust the old CA again, add its certificate to %s",
 					d.kept(node, name), d.source(name))
 			}
 		}

@@ -218,7 +218,7 @@ func (c *clientUpdate) mayIssue(record ca.Record) bool {
 	}
 	revoked := record.Revoked(c.onNodes())
 	if revoked {
-		c.note("warning: skipped %s, whose certificate is revoked on the nodes; the local %s is outdated", record.File, c.revokedPath())
+		c.note("warning: skipped %s, whose certificate is revoked on the nodes; the local revocation list %s is outdated", record.File, c.revokedPath())
 	}
 	return !revoked
 }

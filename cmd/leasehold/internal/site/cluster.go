@@ -159,7 +159,7 @@ func (s *Cluster) split(id, dir string) (node Node, others []Node, err error) {
 	}
 	i := slices.IndexFunc(s.Nodes, func(node Node) bool { return node.ID == id })
 	if i < 0 && s.knows(id) && fileset.Exists(previous) {
-		return node, nil, fmt.Errorf("node %q is already marked as retired (to be removed), but the last membership change has not finished\n"+
+		return node, nil, fmt.Errorf("node %q is already marked as retired, and the last membership change has not finished\n"+
 			"  - to finish the change, run `leasehold config deliver`\n  - to undo it, delete members.sh in --dir and run: mv %s %s", id, printable.ShellWord(previous), printable.ShellWord(filepath.Join(dir, siteFile)))
 	}
 	if i < 0 && s.knows(id) {
@@ -231,7 +231,7 @@ func (s *Cluster) contextName(index int) string {
 // WithoutBalancer returns a note for a site of several nodes.
 func (s *Cluster) WithoutBalancer() string {
 	return "note: with this kubeconfig, leasehold commands and leaselock.LoadConfig fail over, but other clients use only the first node\n" +
-		"to make other clients fail over, add --local-proxy. If the first node is down, use kubectl --context " + s.contextName(1)
+		"to make other clients fail over, add --local-proxy\nto point kubectl at another node, use kubectl --context " + s.contextName(1)
 }
 
 // contexts returns the context cluster for a URL, and one for each node.

@@ -47,7 +47,7 @@ func (d *Dir) readCheckout() *bundle.Git {
 	const tokens = "tokens.csv"
 	if shared, err := d.sourceSettings(""); err == nil && !shared.Has("token-auth-file") && d.Out.Has(d.source(tokens)) && !slices.Contains(tracked, configDir+"/"+tokens) {
 		d.note(`warning: git does not track %s, so "leasehold config deliver" from another checkout would remove all static tokens. `+
-			`To make such a delivery fail instead, add "token-auth-file: %s" to %s`, d.source(tokens), tokens, d.source(bundle.SettingsFile))
+			`To block such a delivery, add "token-auth-file: %s" to %s`, d.source(tokens), tokens, d.source(bundle.SettingsFile))
 	}
 	return history
 }

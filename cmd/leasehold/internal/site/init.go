@@ -140,7 +140,7 @@ func (m *Membership) addEtcdPort(node Node, server x509.Certificate) error {
 	}
 	by := m.trusted.Users.By
 	if !fileset.Exists(files.Key) {
-		m.note("%s does not exist, so the CA %s signs the certificates of the nodes' etcd ports; put both that CA and etcd's CA in kube-apiserver's --etcd-cafile", files.Key, by.Files.Cert)
+		m.note("etcd's CA key %s does not exist, so the CA %s signs the certificates of the nodes' etcd ports; put both CAs in kube-apiserver's --etcd-cafile", files.Key, by.Files.Cert)
 	} else if by, err = ca.OpenAuthority(files); err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func (m *Membership) tell(added []Node) {
 		m.note("marked node %s (on %s) as retired in %s; `leasehold config deliver` removes the node and revokes its certificates", m.former.ID, m.former.API.host, filepath.Join(m.Place.Dir, siteFile))
 	}
 	if !m.Join && m.former == nil {
-		m.note("wrote %s, which has all permissions\nwrote %s, with the CA keys. Keep it secret. You need it for new clients, new nodes and renewals", adminFile, m.Place.Dir)
+		m.note("wrote %s, which has all permissions\nwrote %s, with the CA keys. Keep this directory secret. You need it for new clients, new nodes and renewals", adminFile, m.Place.Dir)
 	}
 	switch count := len(m.cluster.Nodes); {
 	case count < 3:

@@ -88,7 +88,7 @@ func FormerClient(ctx context.Context, place ca.Place, path string, who ca.Perso
 				former.Servers = d.cluster.recordedServers(*record)
 			}
 		case namespace != "default" && !place.Given("namespace"):
-			d.note("warning: this user's other kubeconfig, %s, has the namespace %q; for both files to use the same Leases, rerun with --force and with -n set to that namespace", record.File, namespace)
+			d.note("warning: this user's other kubeconfig, %s, has the namespace %q; to use the same Leases, rerun with --force and pass that namespace to -n", record.File, namespace)
 		}
 	}
 	by, _ := place.Clients() // issuing reports an error

@@ -65,6 +65,6 @@ func (p LocalProxy) Tell(out io.Writer) {
 		return
 	}
 	fmt.Fprintf(out, "if the client runs on a node's host, copy only the kubeconfig, because the .tar file would overwrite that host's proxy settings\n"+
-		"on any other machine, copy both files, install the leasehold package, and run:\n"+
+		"if it runs elsewhere, copy both files there, install the leasehold package, and run:\n"+
 		"  sudo tar -C /etc -xf %s && sudo systemctl enable --now leasehold-proxy\n", name(p.bundlePath()))
 }

@@ -36,7 +36,7 @@ func (m *Membership) addFirstSteps() {
 	}
 	m.plan.comment("Wait until the cluster is healthy:")
 	m.plan.run("leasehold status --kubeconfig %s --wait 1m", adminFile)
-	m.plan.comment("Create a kubeconfig for each job. --lock names the only Lease that the job may hold. Replace scheduler with the name of your job:")
+	m.plan.comment("Create a kubeconfig for each job (here, scheduler). The job may hold only the Lease that --lock names:")
 	m.plan.run("leasehold kubeconfig%s --user scheduler --lock scheduler", dir)
 	m.plan.comment("Run the job with the next command. If it runs on several hosts, create a user for each host, so that you can revoke each host's access separately.")
 	m.plan.comment("  leasehold lock scheduler --kubeconfig scheduler.kubeconfig -- COMMAND")
@@ -118,7 +118,7 @@ func (m *Membership) addRestoreSteps(node Node) error {
 	}
 	m.note("note: if %s still works, you can migrate it without losing writes:\n  1. undo this command, as shown below\n  2. add the new host with `leasehold init --join`, without --replace\n  3. run `leasehold init --remove %[1]s`", m.former.ID)
 	m.note("to undo this while %s still has its data: %s", m.former.ID, m.undoCommand(saved))
-	m.plan.comment("%s was the only node, so these steps restore a backup, which you must provide as leases.backup. All writes since that backup are lost.", m.former.ID)
+	m.plan.comment("%s was the only node, so these steps restore a backup. Name your backup file leases.backup. All writes since that backup are lost.", m.former.ID)
 	if !m.cluster.local(node) {
 		m.plan.run("scp leases.backup %s", node.scpHome())
 	}

@@ -68,7 +68,7 @@ func (r *Revocation) Run(ctx context.Context, targets []string) (err error) {
 			err = c.rewrite(adminFile)
 		}
 		if err != nil {
-			return fmt.Errorf("nothing was changed, because the certificate in %s would be revoked and cannot be renewed: %w\nto renew it with your own CA, specify --ca-cert and --ca-key", adminFile, err)
+			return fmt.Errorf("nothing was changed, because the certificate in %s would be revoked, and issuing a new one failed: %w\nto issue it with your own CA, specify --ca-cert and --ca-key", adminFile, err)
 		}
 	} else if !fileset.Exists(adminFile) && slices.Contains(r.Users, "admin") && !r.KeepNewest {
 		r.note("to create a new %s, run: leasehold kubeconfig%s --user admin --group system:masters", adminFile, r.placeFlags())
@@ -136,7 +136,7 @@ func (d *Dir) checkNodes(list *revocation.List) error {
 		for _, name := range []string{"peer.crt", "peer-ca.crt", "ca.crt"} {
 			data, _ := d.Out.Read(d.kept(node, name)) // building the bundle reports an error
 			if list.CheckPeer(ca.CertificatesIn(data)) != nil {
-				return fmt.Errorf("%s would be revoked, but node %s uses it\n"+
+				return fmt.Errorf("%s cannot be revoked, because node %s uses it\n"+
 					"remove the node with `leasehold init --remove`, or first replace the certificate with `leasehold pki renew` or `leasehold pki rotate`", d.kept(node, name), node.ID)
 			}
 		}

@@ -159,7 +159,7 @@ func (r *Rotation) open(name string, own ca.KeyPair) (authority rotatedCA, err e
 	}
 	current := ca.KeyPairAt(filepath.Join(r.Place.Dir, name))
 	if !fileset.Exists(current.Key) && !r.LostKeys {
-		return authority, fmt.Errorf("%s does not exist; copy the current CA's key there, and the CA's certificate to %s\n"+
+		return authority, fmt.Errorf("%s does not exist; copy the current CA's key to that path, and its certificate to %s\n"+
 			"if the key is permanently lost, add --lost-keys; every client then needs a new kubeconfig", current.Key, current.Cert)
 	}
 	if authority.old, err = r.copyCA(current, old, ca.OpenWithoutKey); err != nil {
@@ -250,7 +250,7 @@ func (r *Rotation) rotateNode(node Node) error {
 		r.Out.Put(r.kept(node, "server-ca.crt"), r.retrust(current, r.clients), 0o644)
 	}
 	if r.Place.Signed(r.kept(node, "etcd/server"), r.clients.old) {
-		r.note("the client CA also signs the etcd port certificates, so kube-apiserver must trust the new CA\nadd the old and new CAs in %s to kube-apiserver's --etcd-cafile before you deliver the \"switch\" phase", filepath.Join(r.Place.Dir, "ca.crt"))
+		r.note("the client CA also signs the etcd port certificates, so kube-apiserver must trust the new CA\n%s contains the old and new CAs: add both to kube-apiserver's --etcd-cafile before you deliver the \"switch\" phase", filepath.Join(r.Place.Dir, "ca.crt"))
 	}
 	for _, pair := range []struct {
 		base     string

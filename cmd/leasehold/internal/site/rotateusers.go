@@ -41,14 +41,14 @@ func (r *Rotation) checkOldUsers(ctx context.Context) error {
 			return fmt.Errorf("nothing was changed, because the check for users of the old CA failed: %w; fix that, or add --force", err)
 		case active != "" && !r.Unchecked && (waited > reloadTime && stuck || waited > reloadTime+activeFor):
 			return fmt.Errorf("nothing was changed, because these users still use the old CA and would lose their Leases.\nCopy each user's new kubeconfig or certificate to all of its clients, "+
-				"and restart any client that does not reload the file. To continue anyway, add --force.\nIf a user has no new kubeconfig, create it with the command below (add --local-proxy for a client that uses `leasehold proxy`):%s", active+idle)
+				"and restart any client that does not reload the file. To continue anyway, add --force.\nIf a user has no new kubeconfig yet, create one with the command below (add --local-proxy for a client that uses `leasehold proxy`):%s", active+idle)
 		case active != "" && !r.Unchecked:
 			continue
 		case err != nil:
 			r.note("warning: failed to check for users of the old CA: %v", err)
 		}
 		if active+idle != "" {
-			r.note("warning: clients of these users may still have certificates from the old CA, and would lose access.\nIf a user has no new kubeconfig, create it with the command below (add --local-proxy for a client that uses `leasehold proxy`):%s", active+idle)
+			r.note("warning: clients of these users may still have certificates from the old CA, and would lose access.\nIf a user has no new kubeconfig yet, create one with the command below (add --local-proxy for a client that uses `leasehold proxy`):%s", active+idle)
 		}
 		break
 	}

@@ -146,7 +146,7 @@ func (d builder) mergeSettings(node Node, files bundle.Files, offered map[string
 			case bundle.IsOutput(key) && home.Packaged():
 				return nil, fmt.Errorf("%s: %s: %q must be an absolute path", origin, key, file)
 			case !bundle.IsOutput(key) && filepath.IsLocal(file) && !provides(offered, file) && files[home.Name(file)] == nil:
-				return nil, fmt.Errorf("%s: %s: %q does not exist; use an absolute path for a file that the hosts provide", origin, key, d.source(file))
+				return nil, fmt.Errorf("%s: %s: %q does not exist; if the file is already on the hosts, use its absolute path there", origin, key, d.source(file))
 			}
 		}
 		layer.MapPaths(home.Resolve)

@@ -80,7 +80,7 @@ func checkNotOutdated(ctx context.Context, d *Dir, nodes []Node) (unknown, err e
 	by, _ := (&ca.Place{Dir: d.Place.Dir}).Clients() // without its key, there may be a kubeconfig
 	theirs, unknown := askRevocations(ctx, d, by)
 	if lacking := slices.DeleteFunc(theirs.Entries(), own.Covers); len(lacking) > 0 {
-		return nil, fmt.Errorf("nothing was changed, because %s lacks the revocation of %s (the nodes have this revocation)\nuse an up-to-date copy of that directory, or run `leasehold config adopt` to import the nodes' revocations", d.Place.Dir, lacking[0])
+		return nil, fmt.Errorf("nothing was changed, because %s lacks the revocation of %s, which is already revoked on the nodes\nuse an up-to-date copy of that directory, or run `leasehold config adopt` to import the nodes' revocations", d.Place.Dir, lacking[0])
 	}
 	return unknown, nil
 }

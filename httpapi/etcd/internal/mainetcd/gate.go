@@ -56,7 +56,7 @@ func (f Found) JustClosed(open Found) bool {
 type GateError struct{ Found }
 
 func (e *GateError) Error() string {
-	return fmt.Sprintf("the migration gate, the key in the main etcd that records which store has the Leases, is %q", e.Gate)
+	return fmt.Sprintf("the migration gate (a marker key in the main etcd) is %q", e.Gate)
 }
 
 // Claim is the revision at which a writer rewrote the gate. Its writes compare that revision, so the next claim voids them.

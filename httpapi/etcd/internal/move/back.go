@@ -53,7 +53,7 @@ func (r *round) back(ctx context.Context) error {
 		if err := r.Etcd.Turn(ctx, "", r.closed()); err != nil {
 			return err
 		}
-		return wait("created the migration gate, the key in the main etcd that records which store has the Leases")
+		return wait("created the migration gate (a marker key in the main etcd)")
 	}
 	// A backup does not say whether LeaseCandidates have moved, but a sealed one does.
 	prefix := r.Etcd.Prefix(mainetcd.Candidates)
@@ -73,7 +73,7 @@ func (r *round) mayGoBack() error {
 		return err
 	}
 	if caches := r.watchCaches(); caches > 0 {
-		return refuse("%d kube-apiserver watch caches use Leasehold, and informers served from these caches would receive no events after the rollback. "+
+		return refuse("%d kube-apiserver watch caches use Leasehold. After the rollback, their informers would receive no events. "+
 			"To disable the caches, restart the kube-apiservers one at a time with %s", caches, cacheFlag(r.Move.Candidates || r.Request.Candidates || wroteCandidates(r.place)))
 	}
 	if r.revisionsAreNear() {

@@ -117,7 +117,7 @@ func (v *Mover) enlist(ctx context.Context, p *place) error {
 }
 
 func (r *round) foreignGate(command string) error {
-	return refuse("another Leasehold cluster has started a migration: the migration gate, a marker key in the main etcd, has the value %q, which this cluster (%s) did not write. If the other cluster is permanently gone, %s",
+	return refuse("another Leasehold cluster has started a migration: the migration gate (a marker key in the main etcd) is %q, which this cluster (%s) did not write. If the other cluster is permanently gone, %s",
 		r.gate.Gate, cmp.Or(r.cluster, "no cluster ID yet"), r.replaceGate(r.gate.Gate, command))
 }
 

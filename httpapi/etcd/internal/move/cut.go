@@ -22,7 +22,7 @@ func (r *round) cut(ctx context.Context) error {
 	case r.Phase == fsm.Own && gate == "" && r.leader != nil && r.leader.Alarms[directAlarm] != "":
 		return Refusal(r.leader.Alarms[directAlarm]) // the Leases may have gone back since this state
 	case r.Phase == fsm.Own && r.Base > 0 && gate == "":
-		return cmp.Or(r.Etcd.Turn(ctx, "", r.closed()), wait("created the migration gate, the key in the main etcd that records which store has the Leases"))
+		return cmp.Or(r.Etcd.Turn(ctx, "", r.closed()), wait("created the migration gate (a marker key in the main etcd)"))
 	case r.misfit(r.place, gate) != "":
 		return Refusal(r.misfit(r.place, gate))
 	case r.Phase == fsm.Own && !Unstarted(r.state):
@@ -77,7 +77,7 @@ func (r *round) mayCut() error {
 		return wait("checking that no kube-apiserver writes Leases directly to the main etcd (%d of %.0f s)", quiet/time.Second, r.Quiet.Seconds())
 	case behind != "":
 		return refuse("the kube-apiserver %s has not renewed its identity Lease through Leasehold: start that kube-apiserver with --etcd-servers-overrides pointing to Leasehold. "+
-			"If the kube-apiserver was permanently removed, name it with --gone", behind)
+			"If the kube-apiserver was permanently removed, pass its name to --gone", behind)
 	case seen.SinceRelayed > r.Quiet && r.waited() < renewal:
 		return wait("no kube-apiserver has written through Leasehold yet")
 	case seen.SinceRelayed > max(r.Quiet, r.waited()):

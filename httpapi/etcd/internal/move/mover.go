@@ -253,7 +253,7 @@ func (v *Mover) misfit(p *place, gate mainetcd.Gate) string {
 	if fits {
 		return ""
 	}
-	return fmt.Sprintf("the migration gate, the key in the main etcd that records which store has the Leases, is %q. This value does not match Leasehold cluster %s (phase %s, epoch %d). "+
+	return fmt.Sprintf("the migration gate (a marker key in the main etcd) is %q, which does not match Leasehold cluster %s (phase %s, epoch %d). "+
 		"Either etcd or Leasehold was restored, or the key was deleted. If Leasehold was restored, read \"After a restore\" in docs/reference/live-migration.md first. Otherwise %s",
 		gate, p.cluster, p.Phase, p.Epoch, v.replaceGate(gate, command))
 }

@@ -94,7 +94,7 @@ type phaseNotes struct {
 func newObserver(logger hclog.Logger, quiet time.Duration) *observer {
 	return &observer{logger: logger, quiet: quiet, direct: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "leasehold_move_direct_writes_total",
-		Help: "Lease writes that went to the main etcd instead of Leasehold after the migration's cutover, seen by this node while it was the leader. Each came from a kube-apiserver without --etcd-servers-overrides.",
+		Help: "Lease writes sent to the main etcd after the cutover, because a kube-apiserver lacks --etcd-servers-overrides. Only the Leasehold leader counts them.",
 	})}
 }
 
@@ -299,7 +299,7 @@ func directText(seen *observations, cut bool) string {
 	for _, name := range slices.Sorted(maps.Keys(seen.Writers)) {
 		who += " " + Server{Name: name, Host: seen.Writers[name].Host}.String()
 	}
-	text := fmt.Sprintf("%s writes Leases to the main etcd, most recently %.300q, and bypasses Leasehold, so two clients can hold one Lease", who, seen.LastDirect)
+	text := fmt.Sprintf("%s writes Leases to the main etcd instead of Leasehold (most recently %.300q), so two clients can hold one Lease", who, seen.LastDirect)
 	switch {
 	case seen.Alarms[gateAlarm] != "":
 		return text // it may be the one that is right

@@ -37,9 +37,9 @@ func (r *round) checkSource(ctx context.Context) error {
 	case r.waited() == 0:
 		return wait("waiting for a Lease to be renewed in the etcd at --move-etcd-endpoints, to confirm that Kubernetes stores its Leases there")
 	}
-	return refuse("no Lease was renewed in the etcd at --move-etcd-endpoints for %s, so the cluster probably stores its Leases elsewhere. "+
+	return refuse("no Lease was renewed in the etcd at --move-etcd-endpoints for %s, so Kubernetes probably stores its Leases elsewhere. "+
 		"If kube-apiserver's --etcd-servers-overrides names a separate etcd for Leases, set --move-etcd-endpoints to that etcd. "+
-		"If no kube-apiserver can renew Leases now, and this is the right etcd, add --force", window)
+		"If the etcd is correct, but no kube-apiserver can renew Leases now, add --force", window)
 }
 
 // awaitRenewal reports whether a Lease is written in etcd within a time.

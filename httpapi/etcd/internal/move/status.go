@@ -204,23 +204,23 @@ func (s *survey) next(status *Status) string {
 	case status.Sealed || s.Base == 0:
 		return "nothing; the Leases are already in Leasehold. To roll back, restart the kube-apiservers one at a time with " + cacheFlag(s.Candidates) + ", then run `leasehold move back`"
 	}
-	return "run `leasehold move seal FILE`. It backs up the main etcd's old Leases to FILE, then makes etcd's copies unreadable by kube-apiserver. Connect to etcd with the same flags or ETCDCTL_* variables as for etcdctl"
+	return "run `leasehold move seal FILE`. It backs up the main etcd's old Leases to FILE, then overwrites them in etcd so that kube-apiserver cannot read them. It takes etcdctl's connection flags and ETCDCTL_* variables"
 }
 
 func (s *survey) nextInRelay(status *Status) string {
 	toRelay, toDirect := named(status.Servers, direct, unseen), named(status.Servers, relayed)
 	switch left := Settle - s.sinceReturn(); {
 	case s.Returned != 0 && left > 0:
-		return fmt.Sprintf("wait %s, until all informers have relisted. Then restart the kube-apiservers one at a time, removing two settings: the --etcd-servers-overrides entry for Leases, and %s",
+		return fmt.Sprintf("wait %s, until all informers have relisted. Then restart the kube-apiservers one at a time, removing both the Lease entry of --etcd-servers-overrides and the setting %s",
 			left.Round(time.Second), cacheFlag(s.Candidates))
 	case s.Returned != 0 && toDirect != "":
-		return fmt.Sprintf("restart the kube-apiserver %s, one at a time, with the Lease entries removed from --etcd-servers-overrides and --watch-cache-sizes; then run `leasehold move finish`", toDirect)
+		return fmt.Sprintf("restart the kube-apiserver %s without the Lease entries in --etcd-servers-overrides and --watch-cache-sizes. Restart only one kube-apiserver at a time; then run `leasehold move finish`", toDirect)
 	case s.Returned != 0:
 		return "once no kube-apiserver has --etcd-servers-overrides pointing to Leasehold, run `leasehold move finish`"
 	case !status.Copied:
 		return "wait until the Leases are copied; `leasehold move start` shows its progress"
 	case toRelay != "":
-		return fmt.Sprintf("restart the kube-apiserver %s with --etcd-servers-overrides pointing to Leasehold, one at a time (see `leasehold kubernetes patch`); then run `leasehold move cut`", toRelay)
+		return fmt.Sprintf("restart the kube-apiserver %s with --etcd-servers-overrides pointing to Leasehold (see `leasehold kubernetes patch`). Restart only one kube-apiserver at a time; then run `leasehold move cut`", toRelay)
 	}
 	return "run `leasehold move cut`"
 }

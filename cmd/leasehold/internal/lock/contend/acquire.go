@@ -44,7 +44,7 @@ func (c *Contender) Acquire(ctx context.Context, wait time.Duration) (Hold, erro
 	if err := w.run(ctx); err != nil {
 		if w.wrote {
 			if err := c.Release(false); err != nil {
-				c.Warn("this process may have acquired the Lease, and failed to release it, so others must wait until it expires: %v", err)
+				c.Warn("failed to release the Lease; if this process acquired it, others must wait until it expires: %v", err)
 			}
 		}
 		return Hold{}, err
