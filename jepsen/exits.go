@@ -13,14 +13,14 @@ import (
 // afterDisk is how long after its disk recovered a node may still end because of an earlier error, which it may notice late.
 const afterDisk = 10 * time.Second
 
-// judgeExits judges (D5) that no process ended by itself without a good reason. A node stops at once when its disk fails or is full,
+// judgeExits judges that no process ended by itself without a good reason. A node stops at once when its disk fails or is full,
 // and it refuses damaged files. A node that was removed from the cluster ends too. These exits are marked as expected for the report, and
 // the note counts them.
 func judgeExits(exits []report.Exit, h *history.History) (findings []check.Finding, note string) {
 	for i := range exits {
 		e := &exits[i]
 		if e.Expected = explained(e, h); !e.Expected {
-			findings = append(findings, check.Finding{Guarantee: "D5", Verdict: check.Broken, Time: e.At, Sentence: e.What})
+			findings = append(findings, check.Finding{Guarantee: "log", Verdict: check.Broken, Time: e.At, Sentence: e.What})
 		}
 	}
 	if n := len(exits) - len(findings); n > 0 {

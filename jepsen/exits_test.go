@@ -49,7 +49,7 @@ func TestAProcessThatEndsByItselfBreaksLivenessUnlessItsDiskGaveItAReason(t *tes
 				return
 			}
 			require.Len(t, findings, 1)
-			assert.Equal(t, check.Finding{Guarantee: "D5", Verdict: check.Broken, Time: c.at * second, Sentence: "n1 ended by itself"}, findings[0])
+			assert.Equal(t, check.Finding{Guarantee: "log", Verdict: check.Broken, Time: c.at * second, Sentence: "n1 ended by itself"}, findings[0])
 			assert.Empty(t, note)
 		})
 	}

@@ -22,13 +22,16 @@ const (
 // makeFolder creates the folder of a run in a store. Its name begins with the time, so that the newest sorts last.
 func makeFolder(store, title string, now time.Time) (string, error) {
 	name := now.UTC().Format("20060102T150405Z") + "-" + safeName(title)
+	if _, err := os.Stat(store); err != nil {
+		if err := os.MkdirAll(store, 0o755); err != nil {
+			return "", fmt.Errorf("failed to create the results directory: %w", err)
+		}
+		giveToSudoUser(store)
+	}
 	for n := 1; ; n++ {
 		dir := filepath.Join(store, name)
 		if n > 1 {
 			dir += fmt.Sprintf("-%d", n)
-		}
-		if err := os.MkdirAll(store, 0o755); err != nil {
-			return "", fmt.Errorf("failed to create the results directory: %w", err)
 		}
 		err := os.Mkdir(dir, 0o755)
 		if os.IsExist(err) {
@@ -38,6 +41,14 @@ func makeFolder(store, title string, now time.Time) (string, error) {
 			return "", fmt.Errorf("failed to create the run's directory: %w", err)
 		}
 		return filepath.Abs(dir)
+	}
+}
+
+// giveToSudoUser makes the user who ran sudo, if any, the owner of a tree, so that the user can check and delete the results without root.
+func giveToSudoUser(dir string) {
+	var uid, gid int
+	if _, err := fmt.Sscan(os.Getenv("SUDO_UID")+" "+os.Getenv("SUDO_GID"), &uid, &gid); err == nil {
+		_ = filepath.WalkDir(dir, func(path string, _ os.DirEntry, _ error) error { return os.Lchown(path, uid, gid) }) // fails without root
 	}
 }
 

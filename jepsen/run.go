@@ -78,6 +78,7 @@ func Run(ctx context.Context, spec Spec, options Options) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
+	defer giveToSudoUser(dir)
 	outcome := Outcome{Dir: dir}
 	if err := report.WriteJSON(dir, specFile, spec); err != nil {
 		return outcome, err

@@ -49,6 +49,9 @@ func exitCode(err error) int {
 	switch {
 	case err == nil:
 		return 0
+	case errors.Is(err, context.Canceled):
+		fmt.Fprintln(os.Stderr, "jepsen: interrupted; an unfinished run has no report")
+		return commandFailed
 	case !errors.As(err, &verdict):
 		fmt.Fprintf(os.Stderr, "jepsen: %v\n", err)
 		return commandFailed

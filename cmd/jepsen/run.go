@@ -101,7 +101,7 @@ func printOutcome(cmd *cobra.Command, outcome jepsen.Outcome) error {
 			fmt.Fprintf(cmd.OutOrStdout(), "%-12s To check it: %s\n", "", g.Command)
 		}
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s %s; see %s\n", strings.ToUpper(string(outcome.Report.Verdict)), outcome.Report.Sentence,
+	fmt.Fprintf(cmd.OutOrStdout(), "%s %s; see %s\n", strings.ToUpper(string(results.Verdict)), results.Sentence,
 		filepath.Join(outcome.Dir, "index.html"))
 	return errorUnlessPass(outcome.Report.Verdict)
 }

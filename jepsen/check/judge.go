@@ -101,7 +101,7 @@ func (r *Report) summary() string {
 	if c["faults"] > 0 {
 		sentence += fmt.Sprintf(" under %s of %s", english.Count(c["faults"], "fault"), english.Count(c["faults.kinds"], "kind"))
 	}
-	return sentence + fmt.Sprintf(" with %s Raft elections", english.Number(c["elections"]))
+	return sentence + " with " + english.Count(c["elections"], "Raft election")
 }
 
 // counts returns the figures of a history for Report.Counts.

@@ -66,7 +66,7 @@ func exposure(h *history.History, r *Results) map[string]int {
 	return n
 }
 
-// assess sets r.Guarantees, the broken ones first. It adds the checks whose fault the run lacked to Unseen.
+// assess sets r.Guarantees, the broken ones first. It adds what the run could not check to Sentence and to Unseen.
 func (r *Results) assess(h *history.History) {
 	counts, findings := exposure(h, r), slices.DeleteFunc(r.Findings(), func(f check.Finding) bool { return f.Verdict != check.Broken })
 	hadFault, listed := make(map[string]bool), make(map[string]bool) // by code
@@ -86,7 +86,7 @@ func (r *Results) assess(h *history.History) {
 			r.Guarantees = append(r.Guarantees, Guarantee{Text: c.text, Status: broken, Evidence: findings[violation].Sentence})
 			continue
 		case !r.ran(codes[0]):
-			g.Evidence = "No request that tests it succeeded in this run."
+			g.Evidence = "The run sent no request that tests it, or none succeeded."
 		case len(faults) == 0:
 			g.Evidence = "No " + c.fault + " was injected, or none had a visible effect."
 		case counts[c.unit] == 0:
@@ -107,6 +107,9 @@ func (r *Results) assess(h *history.History) {
 				english.Count(counts[c.unit], c.unit), english.Count(len(faults), "fault"), strings.Join(kinds, ", "))
 		}
 		others = append(others, g)
+	}
+	if n := len(slices.DeleteFunc(slices.Clone(others), func(g Guarantee) bool { return g.Status == held })); n > 0 && r.Verdict == check.Pass {
+		r.Sentence += fmt.Sprintf(", but %d of %d guarantees could not be checked in this run", n, len(claims))
 	}
 	for _, f := range findings {
 		if !listed[f.Guarantee] {

@@ -98,7 +98,7 @@ func TestARunWithoutPowerLossSaysHowToGetOne(t *testing.T) {
 	verdict := judged(h)
 	require.NoError(t, Write(dir, h, verdict, Run{}))
 	page := read(t, dir, "index.html")
-	inOrder(t, page, "PASS", "An acknowledged write is never lost", "NOT CHECKED", "No power loss of all nodes", "--mode root --nemesis power-loss-all",
+	inOrder(t, page, "PASS", "but 3 of 8 guarantees could not be checked", "An acknowledged write is never lost", "NOT CHECKED", "No power loss of all nodes", "--mode root --nemesis power-loss-all",
 		"Reads are linearizable", "HELD", "1 partition-leader", "keeps its Lease", "NOT CHECKED", "make holders", "The longest outage", "All checks", "Checkers")
 	for _, code := range []string{"A1", "D5", "D1"} {
 		assert.Equal(t, 1, strings.Count(page, ">"+code+"<"), "%s has one result", code)

@@ -54,7 +54,7 @@ func writePage(out io.Writer, dir string, h *history.History, results Results) e
 			p.Checks = append(p.Checks, checkRow{c, status})
 		}
 	}
-	var longest int64
+	longest := int64(noticed)
 	for _, g := range results.Gaps {
 		if g.Node == "" && g.Long > longest {
 			longest, p.Wait = g.Long, describeGap(g, h.Windows, len(results.Run.Nodes))

@@ -52,7 +52,7 @@ func (e Exit) String() string {
 	if len(e.Tail) > 0 {
 		last = e.Tail[len(e.Tail)-1]
 	}
-	return fmt.Sprintf("%s exited on its own (times started: %d; %s); last log line: %s", e.Node, e.Life, e.Fate, last)
+	return fmt.Sprintf("%s exited or was killed, but not by the harness (times started: %d; %s); last log line: %s", e.Node, e.Life, e.Fate, last)
 }
 
 // maxNodes is far below the limits of addresses and ports. No cluster under test is larger.

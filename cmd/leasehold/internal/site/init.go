@@ -168,7 +168,7 @@ func (m *Membership) tell(added []Node) {
 		}
 	}
 	if m.former != nil {
-		m.note("marked node %s (on %s) as retired in %s; `leasehold config deliver` removes the node and revokes its certificates", m.former.ID, m.former.API.host, filepath.Join(m.Place.Dir, siteFile))
+		m.note("marked node %s (on %s) as retired in %s; the next delivery removes the node and revokes its certificates", m.former.ID, m.former.API.host, filepath.Join(m.Place.Dir, siteFile))
 	}
 	if !m.Join && m.former == nil {
 		m.note("wrote %s, which has all permissions\nwrote %s, with the CA keys. Keep this directory secret. You need it for new clients, new nodes and renewals", adminFile, m.Place.Dir)
