@@ -60,7 +60,7 @@ func (n *Node) bootstrapOrJoin(ctx context.Context) error {
 		incarnations, alreadyMember, err := n.surveyInitialMembers(ctx)
 		if errors.Is(err, errFormerClusterData) {
 			if membershipErr := n.askWhetherMember(ctx); errors.Is(membershipErr, ErrWiped) {
-				return fmt.Errorf("the cluster from before the restore still has a quorum. To replace that cluster, stop all its nodes and start them with new data directories. To keep that cluster, resolve this error: %w", membershipErr)
+				return fmt.Errorf("the cluster from before the restore still has a quorum. To continue the restore, stop all its nodes and start them with new data directories. To keep that cluster, resolve this error: %w", membershipErr)
 			}
 		}
 		if errors.Is(err, errIncarnationRejected) {
@@ -139,7 +139,7 @@ func (n *Node) confirmWiped(ctx context.Context, rejection error) error {
 	if err := n.askWhetherMember(ctx); errors.Is(err, ErrWiped) {
 		return err
 	}
-	return fmt.Errorf("%w (only one peer reports this, which no majority has confirmed yet). Check that each node has its own data volume mounted", rejection)
+	return fmt.Errorf("%w (this is one peer's report, which no majority has confirmed yet). Check that each node has its own data volume mounted", rejection)
 }
 
 // surveyInitialMembers asks all other initial members for their identity. alreadyMember is true if one of them is in a cluster that has registered

@@ -35,7 +35,7 @@ type Recovery struct {
 	// Abandon makes Rejoin discard a restored or recovered cluster, and return the node to the old cluster. If the old cluster still lists
 	// the node as a member, the caller must remove that member before the node can join.
 	Abandon bool
-	// Members optionally lists the old cluster's members, so that Abandon cannot join the wrong cluster: one of them must respond with a quorum.
+	// Members optionally lists the old cluster's members, to identify it. With Abandon, one of them must report that its cluster has a quorum.
 	Members []MemberStatus
 	// Check makes Rejoin a dry run. If the node is running, the dry run takes peer addresses only from Node, not from the data directory.
 	Check bool
@@ -156,7 +156,7 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 		safetyErr = errors.Join(safetyErr, r.checkSourceLosesNoWrites(source, dir, survey))
 	} else if state == nil {
 		if dir.Prepared {
-			notes = append(notes, "continuing with the data that an earlier recovery or restore has prepared. To use the node's original data instead, pass --from DATA-DIR/replaced-TIME")
+			notes = append(notes, "continuing with the data that an earlier recovery or restore left in the data directory. The node's original data was moved to a subdirectory: to use that data instead, pass --from DATA-DIR/replaced-TIME")
 		}
 		state, o.LogEnd, clusterIDKnown = dir.State, dir.LogEnd, dir.Cluster != ""
 		safetyErr = errors.Join(safetyErr, survey.checkNoWritesLost(r.Node.ID, dir.Contents), datadir.NotDiffering(r.Node.Dir))
@@ -179,7 +179,7 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 	if safetyErr != nil && !r.Force {
 		return result, rejectionError{safetyErr.Error(), ErrRefused}
 	} else if safetyErr != nil {
-		notes = append(notes, "ignored because of --force: "+strings.ReplaceAll(safetyErr.Error(), "\n", "; "))
+		notes = append(notes, "safety check ignored because of --force: "+strings.ReplaceAll(safetyErr.Error(), "\n", "; "))
 	}
 	o.Replaces = trust.Ancestry(replacedClusters...)
 	for _, other := range survey.responses {
@@ -190,7 +190,7 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 		}
 	}
 	if r.Force && dir.Claimant != "" {
-		notes = append(notes, "ignored because of --force: "+dir.Claimant+" belongs to another cluster, and kept this node from starting last time. Stop that cluster's nodes, unless you are only testing a recovery")
+		notes = append(notes, "safety check ignored because of --force: node "+dir.Claimant+" belongs to another cluster. This node found that cluster at its last start, and refused to start a second one. Both clusters may now serve the same Leases. If this recovery is not a test, stop the other cluster's nodes")
 	}
 	needsForce := safetyErr != nil || o.Blind || dir.Claimant != "" || dir.Prepared && previousOrigin.Forced
 	o.Replaces, o.Forced = trust.Ancestry(replacedClusters...), r.Force && needsForce
@@ -225,9 +225,9 @@ func (r Recovery) checkSourceLosesNoWrites(source datadir.Contents, dir *datadir
 	var ownDataErr error
 	switch {
 	case dir.Prepared && dir.LogEnd.Index == 0:
-		ownDataErr = errors.New("this node is already prepared to restore a backup, and that backup may have writes that the --from directory lacks")
+		ownDataErr = errors.New("this node is already prepared to restore a backup at its next start, and that backup may have writes that the --from directory lacks")
 	case dir.Rejoining:
-		ownDataErr = errors.New("a repair has prepared this node to join a cluster, and that cluster may have writes that the --from directory lacks")
+		ownDataErr = errors.New("an earlier repair has prepared this node to join a cluster at its next start, and that cluster may have writes that the --from directory lacks")
 	case !sameCluster && !dirIsEmpty:
 		ownDataErr = errors.New("the data in the --from directory may belong to another cluster, so the recovery could lose writes stored on this node")
 	case dirIsEmpty && !r.sharesAddressWith(source):
@@ -270,7 +270,7 @@ func (r Recovery) chooseRevision(state *fsm.State, highestRevision uint64, backu
 		// The clock is too low, so add a fixed amount to the old revision. This is only a fallback: it puts the revision ahead of the clock,
 		// so a later restore that uses the clock could start at a lower revision.
 		result.Revision = highestRevision + fallbackBump
-		addNote("revision %d is ahead of this host's clock (Unix time in microseconds): check the clock. The new cluster starts at that revision plus %d, instead of at the current time", highestRevision, fallbackBump)
+		addNote("the old cluster's revision %d is ahead of this host's clock: check the clock. A new cluster's first revision is normally the Unix time in microseconds, but this one's will be the old revision plus %d", highestRevision, fallbackBump)
 	case backupTime.Sub(now) > maxClockSkew:
 		addNote("the backup was saved at %s, which is in the future: check this host's clock before you start the node, or fencing tokens may decrease", backupTime.Format(time.RFC3339))
 	}
@@ -295,7 +295,7 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (movedTo string, er
 		defer dir.Close()
 	}
 	if dir.State == nil && dir.Unreadable == nil && !dir.Rejoining && !dataLost {
-		return "", fmt.Errorf("%s contains no data; check that it is the right directory and is mounted, and add --data-is-lost if the data is lost", r.Node.Dir)
+		return "", fmt.Errorf("%s contains no data; check that it is the right directory and is mounted. If the data is really lost, add --data-is-lost", r.Node.Dir)
 	}
 	survey, err := surveyMembers(ctx, r.Node, dir.Contents)
 	if err != nil {
@@ -309,7 +309,7 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (movedTo string, er
 		}
 		expected := incarnations(r.Members)
 		if len(expected) > 0 && len(joinTargets) > 0 && !slices.ContainsFunc(joinTargets, func(s surveyResponse) bool { return expected[s.ID] == s.Incarnation }) {
-			reason := fmt.Sprintf("--kubeconfig is for another cluster: it must be for the old cluster, which includes %s at %s", joinTargets[0].ID, joinTargets[0].address)
+			reason := fmt.Sprintf("--kubeconfig is for another cluster: it must be for the old cluster (from before the recovery or restore), which includes %s at %s", joinTargets[0].ID, joinTargets[0].address)
 			return "", rejectionError{reason, errors.Join(ErrRefused, ErrSound)}
 		}
 	}
@@ -325,14 +325,14 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (movedTo string, er
 	}
 	if len(rejoin.Join) == 0 {
 		if err := survey.checkSafeToStart(r.Node.ID, dir.Contents); err != nil {
-			advice := "\nto keep the old cluster instead, leave this node stopped. Once the old cluster has a quorum, repeat the command with --abandon-recovery and --kubeconfig"
+			advice := "\nto keep the old cluster (from before the recovery or restore), leave this node stopped. Once the old cluster has a quorum, repeat the command with --abandon-recovery and --kubeconfig"
 			return "", rejectionError{err.Error() + advice, errors.Join(ErrRefused, ErrSound)}
 		}
 		err := fmt.Errorf("found no restored or recovered cluster for %s to join at [%s]", r.Node.ID, strings.Join(survey.addresses, " "))
 		sentinel := ErrRefused
 		if dir.State != nil && dir.ReplacedBy != "" {
 			sentinel = errors.Join(ErrRefused, ErrSound)
-			err = fmt.Errorf("%w. Starting the node does not help, because cluster %s has replaced the node's cluster. Retry when the new cluster is ready, or give its peer address with --join. "+
+			err = fmt.Errorf("%w. Starting the node does not help, because cluster %s has replaced the node's cluster in a recovery or restore. Retry when the new cluster is ready, or give its peer address with --join. "+
 				"If the new cluster already has another node named %s, disable this host and wipe it", err, dir.ReplacedBy, r.Node.ID)
 		}
 		return "", rejectionError{errors.Join(append(survey.unverifiedErrs, err)...).Error(), sentinel}

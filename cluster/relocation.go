@@ -38,7 +38,7 @@ func (a *addresses) detectRelocation(ctx context.Context, hasData bool) error {
 	if err := a.checkNotCopy(); err != nil {
 		n.logger.Warn("not connecting to the original cluster", "reason", err)
 	}
-	// Store the addresses before the decision, so that a node that crashes in between makes the same decision again.
+	// Write the addresses first and the decision second. After a crash between the two writes, the node makes the same decision again.
 	if err := a.store(n.stores.Stable, decision.Stored); err != nil || reflect.DeepEqual(decision.Record, start.Last) {
 		return err
 	}

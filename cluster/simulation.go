@@ -75,15 +75,15 @@ func (s Simulation) storeOptions() raftstore.Options {
 	return raftstore.Options{Vary: s.Vary, SyncSegment: s.SyncSegment}
 }
 
-// withStoreCall combines two hooks for store operations: watch and, if set, Simulation.StoreCall. Each returns a callback for the operation's end.
-func (s Simulation) withStoreCall(watch func(operation string) (done func())) func(string) func() {
+// withStoreCall combines two hooks for store operations: monitor and, if set, Simulation.StoreCall. Each returns a callback for the operation's end.
+func (s Simulation) withStoreCall(monitor func(operation string) (done func())) func(string) func() {
 	if s.StoreCall == nil {
-		return watch
+		return monitor
 	}
 	return func(operation string) func() {
-		watched := watch(operation)
-		simulated := s.StoreCall(operation)
-		return func() { simulated(); watched() }
+		monitorDone := monitor(operation)
+		simulationDone := s.StoreCall(operation)
+		return func() { simulationDone(); monitorDone() }
 	}
 }
 

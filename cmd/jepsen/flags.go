@@ -39,7 +39,7 @@ func (f *runFlags) add(c *cobra.Command) {
 	flags.BoolVar(&s.ClientGoTiming, "client-go-timing", false, "run leader-election clients with client-go's default lease duration, renew deadline and retry period (15 s, 10 s, 2 s) instead of 9 s, 5 s, 1 s")
 	flags.Uint64Var(&s.Seed, "seed", 1, "random seed for the faults and the clients' operations")
 	flags.StringVar(&s.Mode, "mode", "auto", "how nodes are isolated: root (a network namespace and a disk image for each node), userns (network namespaces without root), proxy (loopback proxies; needs no privileges), auto (the first of these modes that works on this machine)")
-	flags.StringVar(&s.Former, "former-bin", "", "start the nodes with this older leasehold binary; the upgrade fault switches them to --bin")
+	flags.StringVar(&s.Former, "former-bin", "", "older leasehold binary to start the nodes with; the fault \"upgrade\" switches them to --bin")
 	flags.StringVar(&s.Binary, "bin", "", "leasehold binary to test (default: the one in the same directory as jepsen)")
 	flags.StringArrayVar(&s.Flags, "serve-flag", nil, "extra flag for each node, such as --snapshot-bytes=1048576; may be repeated")
 	flags.StringArrayVar(&s.Env, "env", nil, "extra NAME=VALUE in each node's environment; may be repeated")

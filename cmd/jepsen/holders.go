@@ -16,16 +16,16 @@ import (
 // addHolders adds the flags of the workload holders.
 func (f *runFlags) addHolders(c *cobra.Command) {
 	h, flags := &f.spec.Holders, c.Flags()
-	flags.StringVar(&h.APIServer, "kube-apiserver", "", "for --workload holders: kube-apiserver binary to run between the clients and the cluster under test; needs --etcd")
-	flags.StringVar(&h.Etcd, "etcd", "", "for --workload holders: path of the etcd binary that kube-apiserver needs; etcd stores Leases only with --lease-store etcd")
-	flags.StringVar(&h.Store, "lease-store", "", "for --workload holders: where --kube-apiserver stores Leases; one of leasehold or etcd (default leasehold)")
-	flags.StringVar(&h.HAProxy, "haproxy", "", "with --lease-store etcd: path of an HAProxy binary. HAProxy runs in front of the etcd members; if --hosts is set, it runs in front of the kube-apiservers instead")
-	flags.StringVar(&h.DirectElectors, "direct-electors", "", "for --workload holders: path of bin/electors (from \"make electors\"); adds leader-election clients that connect directly to the nodes, using the Go package leaselock")
-	flags.IntVar(&h.Hosts, "hosts", 0, "for --workload holders: also simulate this many kubelet-like hosts, each renewing a 40 s Lease over its own connection; the hosts and the servers run on separate CPUs")
+	flags.StringVar(&h.APIServer, "kube-apiserver", "", "kube-apiserver binary to run between the clients and the cluster under test; requires --workload holders and --etcd")
+	flags.StringVar(&h.Etcd, "etcd", "", "etcd binary to run as kube-apiserver's main storage; --lease-store decides whether it also stores Leases. Only for --workload holders")
+	flags.StringVar(&h.Store, "lease-store", "", "where --kube-apiserver stores Leases: \"leasehold\" or \"etcd\". Only for --workload holders (default leasehold)")
+	flags.StringVar(&h.HAProxy, "haproxy", "", "HAProxy binary to run in front of the etcd members. With --hosts, it runs in front of the kube-apiservers instead. Only for --lease-store etcd")
+	flags.StringVar(&h.DirectElectors, "direct-electors", "", "path of bin/electors, which \"make electors\" builds. It runs extra leader-election clients that connect directly to the nodes with the Go package leaselock. Only for --workload holders")
+	flags.IntVar(&h.Hosts, "hosts", 0, "number of kubelet-like hosts to simulate, each renewing a 40 s Lease over its own connection. They run on different CPUs than the servers. Only for --workload holders")
 	flags.BoolVar(&h.HostsWatch, "hosts-watch", true, "with --hosts: each host also watches its Lease")
-	flags.IntVar(&h.EagerPercent, "ignore-retry-after", 50, "with --hosts: the percentage of hosts that ignore Retry-After")
-	flags.IntVar(&h.PacketLoss, "packet-loss", 0, "for --workload holders: the percentage of packets that the leader-lossy and follower-lossy faults drop (default 10 to 30, chosen at random for each fault)")
-	flags.Int64Var(&h.FloodBytes, "flood-bytes", 300_000_000, "for --workload holders: maximum bytes of Leases that the fault \"flood-creates\" writes; each node needs several times as much memory")
+	flags.IntVar(&h.EagerPercent, "ignore-retry-after", 50, "percentage of the simulated --hosts that ignore the Retry-After header")
+	flags.IntVar(&h.PacketLoss, "packet-loss", 0, "percentage of packets that the leader-lossy and follower-lossy faults drop. Only for --workload holders (default 10 to 30, chosen at random for each fault)")
+	flags.Int64Var(&h.FloodBytes, "flood-bytes", 300_000_000, "maximum total size, in bytes, of the Leases that the fault \"flood-creates\" writes; each node needs several times as much memory. Only for --workload holders")
 }
 
 // completeHolders sets the defaults of the workload holders, and finds its programs.

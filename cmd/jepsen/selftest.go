@@ -49,7 +49,7 @@ func selftestCommand() *cobra.Command {
 		},
 	}
 	f.add(command)
-	command.Flags().StringSliceVar(&names, "bug", nil, "names of the deliberate bugs to test (default all except those that need --slow)")
+	command.Flags().StringSliceVar(&names, "bug", nil, "names of the deliberate bugs to test (default all; slow ones are included only with --slow)")
 	command.Flags().IntVar(&seeds, "seeds", 1, "number of consecutive random seeds to try, starting at --seed; each bug must be caught with every seed")
 	command.Flags().BoolVar(&slow, "slow", false, "also try the bugs that take minutes to catch")
 	command.Flags().Float64Var(&patience, "patience", 1, "multiply the time allowed for catching each bug by this factor; raise it on a busy machine")

@@ -72,7 +72,7 @@ func simCommand() *cobra.Command {
 	flags := command.Flags()
 	flags.Uint64Var(&o.Seed, "seed", 1, "random seed of the first run, from which the other seeds are derived")
 	flags.Float64Var(&o.Hours, "hours", 24, "simulated hours")
-	flags.DurationVar(&o.Bubble, "bubble", time.Hour, "split --hours into independent runs of this simulated duration")
+	flags.DurationVar(&o.Bubble, "bubble", time.Hour, "simulated duration of one run; --hours is split into independent runs of this length")
 	flags.IntVar(&o.Nodes, "nodes", 0, "number of nodes; if 0, each run chooses at random: usually 3, sometimes 5")
 	flags.Float64Var(&o.Rate, "rate", sim.DefaultRate, "operations per simulated second")
 	flags.BoolVar(&o.KeepGoing, "keep-going", false, "do not stop at the first failure")
@@ -80,7 +80,7 @@ func simCommand() *cobra.Command {
 	flags.StringVar(&ledgerPath, "ledger", "", "append the result to this ledger.jsonl (the record of all runs), and regenerate the summary LEDGER.md next to it")
 	flags.BoolVar(&histories, "histories", false, "keep the history and logs of every run, not only of failed ones")
 	flags.IntVar(&o.Seeds, "seeds", 0, "instead of simulating --hours, run this many short trials, with consecutive random seeds starting at --seed")
-	flags.BoolVar(&o.Move, "move", false, "with --seeds: in each trial, migrate Leases from a simulated etcd to the cluster, and back")
+	flags.BoolVar(&o.Move, "move", false, "migrate Leases from a simulated etcd to the cluster and back in each trial; requires --seeds")
 	flags.IntVar(&jobs, "jobs", runtime.GOMAXPROCS(0), "number of worker processes that run trials in parallel")
 	flags.StringVar(&scratch, "worker", "", "run as a worker process, with this scratch directory")
 	flags.Lookup("worker").Hidden = true

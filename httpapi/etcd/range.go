@@ -111,7 +111,7 @@ func checkRange(r *pb.RangeRequest) error {
 	case len(r.Key) == 0:
 		return rpctypes.ErrGRPCEmptyKey
 	case r.SortTarget != pb.RangeRequest_KEY || r.SortOrder == pb.RangeRequest_DESCEND:
-		return status.Error(codes.Unimplemented, "Leasehold lists keys in ascending order only")
+		return status.Error(codes.Unimplemented, "Leasehold sorts only by key, in ascending order")
 	case r.MinModRevision != 0 || r.MaxModRevision != 0 || r.MinCreateRevision != 0 || r.MaxCreateRevision != 0:
 		return status.Error(codes.Unimplemented, "Leasehold does not filter keys by revision")
 	}

@@ -169,8 +169,12 @@ func (j *holdersJudge) stalled(from, to int64) (sum int64) {
 
 // judgeRun judges that the run shows something: all electors held their Leases, and most faults of each kind put them to the test.
 func (j *holdersJudge) judgeRun(promised int) {
-	if len(j.holders) < j.Electors || promised == 0 || j.result.Checked == 0 {
-		j.invalid("too few Leases were held or renewed for a valid test: %d of %d electors acquired their Leases (%d with client-go's default timing)", len(j.holders), j.Electors, promised)
+	if len(j.holders) < j.Electors {
+		j.invalid("only %d of %d electors acquired their Leases; a valid test needs all of them", len(j.holders), j.Electors)
+	} else if promised == 0 {
+		j.invalid("no elector used client-go's default timing; a valid test needs at least one that does")
+	} else if j.result.Checked == 0 {
+		j.invalid("no elector with client-go's default timing renewed its Lease, so there was nothing to check")
 	}
 	for _, kind := range j.Kinds {
 		all, idle, reason := 0, 0, "no such fault was injected"

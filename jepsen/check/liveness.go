@@ -23,7 +23,7 @@ func judgeLiveness(l *log) Result {
 	var writes []*history.Operation
 	for _, op := range l.ops {
 		if op.Settled == history.Never && l.h.End-op.Invoked > int64(l.options.Patience) {
-			r.broke("D5", between(op.Invoked, l.h.End, op.Index), "a request hung: %s, sent at %s, got no response or timeout for %s", op, seconds(op.Invoked), length(l.h.End-op.Invoked))
+			r.broke("D5", between(op.Invoked, l.h.End, op.Index), "a request hung: %s, sent at %s, had neither completed nor timed out after %s", op, seconds(op.Invoked), length(l.h.End-op.Invoked))
 		}
 		if !history.Writes(op.F) {
 			continue
@@ -98,7 +98,7 @@ func (r *reporter) judgeUnanswered(answered int64, calls []*operation) {
 	from = r.faults.untouchedSince(last.Node, r.faults.stableSince(from, to), to)
 	calls = slices.DeleteFunc(calls, func(op *operation) bool { return op.Invoked < from })
 	if to-from > r.options.Recovery.Nanoseconds() && len(calls) > fewCalls {
-		r.broke("D5", between(from, to, last.Index, calls[0].Index), "%s was unavailable: it served none of %d requests for %s starting at %s, although it and a majority of nodes had no fault. The last request %s",
+		r.broke("D5", between(from, to, last.Index, calls[0].Index), "%s was unavailable: it served none of %d requests during the %s starting at %s, although it and a majority of nodes were fault-free. The last request %s",
 			last.Node, len(calls), length(to-from), seconds(from), last.outcome())
 	}
 }

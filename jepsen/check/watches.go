@@ -68,7 +68,7 @@ func (w *watchCheck) judgeBookmark(c history.Arrival) {
 	switch proof := instant(c.Time, c.Index, w.stream.Index); {
 	case c.Revision == 0:
 	case c.Revision < w.start && w.knownBefore(c.Time) < w.start:
-		w.broke("W9", proof, "bookmark is too old: %s asked to start at the future revision %d, but got a bookmark at revision %d", w.name, w.start, c.Revision)
+		w.broke("W9", proof, "bookmark is too old: %s asked to start at revision %d, which did not exist yet, but got a bookmark at revision %d", w.name, w.start, c.Revision)
 	case c.Revision < w.last:
 		w.broke("W7", proof, "bookmark is too old: %s got a bookmark at revision %d after it had already reached revision %d", w.name, c.Revision, w.last)
 	default:
@@ -172,7 +172,7 @@ func (w *watchCheck) firstLine(revision uint64) int64 {
 func (w *watchCheck) reportOutOfOrder(c history.Arrival) {
 	switch revision := c.Version.Revision; {
 	case revision <= w.start && w.knownBefore(c.Time) < w.start:
-		w.wrongEvent("W9", c, "watch event is too old (the watch asked for changes after the future revision %d)", w.start)
+		w.wrongEvent("W9", c, "watch event is too old (the watch asked for changes after revision %d, which did not exist yet)", w.start)
 	case w.firstLine(revision) < c.Index:
 		w.wrongEvent("W2", c, "duplicate watch event")
 	case revision <= w.start:

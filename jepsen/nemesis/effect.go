@@ -88,7 +88,7 @@ func noLeader(a *attack) string {
 		case o.node == a.before.leader:
 			return fmt.Sprintf("%s lost leadership and had the role %s in term %d", o.node, o.sample.Role, o.sample.Term)
 		case o.sample.Leader == "" && a.observer.lastBefore(o.node, a.struck).sample.Leader != "":
-			return fmt.Sprintf("%s had no leader and was %s in term %d", o.node, o.sample.Role, o.sample.Term)
+			return fmt.Sprintf("%s had no leader and had the role %s in term %d", o.node, o.sample.Role, o.sample.Term)
 		}
 	}
 	return ""

@@ -86,7 +86,7 @@ func (a *attack) catchUpBySnapshot(node, leader string) error {
 		return nil
 	})
 	if err == nil && (!outrun || !a.observer.awaitReady(a.lasting, node, readyTime) || stopped.Leader != leader || look().Term != stopped.Term) {
-		err = fmt.Errorf("%s did not catch up by installing a snapshot from %s", node, leader)
+		err = fmt.Errorf("could not confirm that %s caught up by installing a snapshot from the leader %s", node, leader)
 	}
 	return err
 }

@@ -110,7 +110,7 @@ func (s Schedule) Validate() error {
 		}
 		names[e.Name] = true
 		if e.At < 0 || e.For <= 0 {
-			return fmt.Errorf("schedule entry %d: invalid start time %s or duration %s", e.Index, time.Duration(e.At), time.Duration(e.For))
+			return fmt.Errorf("schedule entry %d: got start time %s and duration %s; the start time must be zero or more, and the duration positive", e.Index, time.Duration(e.At), time.Duration(e.For))
 		}
 		for i, n := range slices.Sorted(slices.Values(e.Order)) {
 			if i != n || len(e.Order) != s.Nodes {

@@ -121,7 +121,7 @@ func PlanTurns(seed uint64, names []string, o Options) (Schedule, error) {
 		return Schedule{}, err
 	}
 	if o.Nodes < 1 || o.Interval <= 0 {
-		return Schedule{}, fmt.Errorf("cannot plan faults for %d nodes with a fault duration of %s", o.Nodes, o.Interval)
+		return Schedule{}, fmt.Errorf("cannot plan faults: the number of nodes (%d) and the fault duration (%s) must both be positive", o.Nodes, o.Interval)
 	}
 	s := Schedule{Seed: seed, Nodes: o.Nodes, Duration: Span(o.Duration)}
 	kinds := slices.DeleteFunc(selected, func(k Kind) bool {

@@ -64,10 +64,10 @@ var promises = [...]Promise{
 	{"D4", "replicas agree", "All nodes that have applied the same log have the same state."},
 	{"D5", "the cluster recovers", "While a majority of nodes is healthy, writes succeed again within a bounded time, every node catches up, and no request hangs."},
 	{"C1", "holders are candidates", "The server gives a Lease only to one of its LeaseCandidates."},
-	{"C2", "the right candidate is elected", "After 40 s without faults or changes of candidates, the holder is the LeaseCandidate with the lowest emulation version (ties go to the lowest binary version)."},
-	{"C3", "a candidate is elected", "After 40 s without faults or changes of candidates, every Lease with candidates has a holder."},
+	{"C2", "the right candidate is elected", "Once there has been no fault and no change to the candidates for 40 s, the holder is the LeaseCandidate with the lowest emulation version (ties go to the lowest binary version)."},
+	{"C3", "a candidate is elected", "Once there has been no fault and no change to the candidates for 40 s, every Lease with candidates has a holder."},
 	{"C4", "no election of stopped candidates", "The server elects no candidate that stopped long ago, and deletes no Lease that has a candidate."},
 	{"I1", "one identity Lease for each node", "After the faults are healed, each running node holds and renews exactly one server identity Lease."},
 	{"harness", "checkers agree", "The harness's two linearizability checkers reach the same result."},
-	{"log", "no crashes", "No node panics, reports a data race, or exits without an injected fault as the cause."},
+	{"log", "no crashes", "No node panics or reports a data race. A node exits only because of an injected fault."},
 }

@@ -26,7 +26,7 @@ func (t *Testbed) Supports(c nemesis.Capability) error {
 	case c == nemesis.CanExchange && t.options.Former == "":
 		reason = "no binary of an earlier version was given (--former-bin)"
 	case c == nemesis.CanRebuild && (!t.hasFlag("--backup-dir") || t.options.Former != ""):
-		reason = "restoring a backup requires a server that supports --backup-dir, and a run without --former-bin"
+		reason = "restoring a backup requires a server that supports --backup-dir, and cannot be combined with --former-bin"
 	case c == nemesis.CanChangeMembers && t.mode == Proxy:
 		reason = "membership changes need --mode root or userns, because all peers must reach a node at the same address"
 	case c == nemesis.CanFailDNS && t.names == nil:

@@ -42,7 +42,7 @@ func (l *Workload) createNamespaces(ctx context.Context) error {
 		case x.err != nil:
 			return fmt.Errorf("failed to create namespace %s: %w", namespace, x.err)
 		case x.code == http.StatusForbidden || x.code == http.StatusUnauthorized:
-			return fmt.Errorf("failed to create namespace %s: status %d: the token does not have permission to create namespaces", namespace, x.code)
+			return fmt.Errorf("failed to create namespace %s: status %d: the token must be valid and have permission to create namespaces", namespace, x.code)
 		case x.code/100 == 2:
 			l.made = append(l.made, namespace)
 		}

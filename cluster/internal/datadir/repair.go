@@ -104,7 +104,7 @@ func (r *Repair) examine(logger hclog.Logger) (err error) {
 			return nil
 		}
 		return fmt.Errorf("%s exists: after a restore or recovery, this node is set to create a new cluster when it starts. "+
-			"To rejoin the existing cluster instead, use --config and --abandon-recovery. Alternatively, move the directory aside and repair an empty one", seed)
+			"To cancel that and rejoin the old cluster, use --config and --abandon-recovery. Alternatively, move the directory aside and repair an empty one", seed)
 	}
 	if r.fault, err = fault(r.dir, logger); err == nil && r.fault != nil {
 		r.owner = raftstore.OwnerOf(r.dir)

@@ -68,7 +68,7 @@ To run all modes against a temporary local cluster, use "leasehold bench suite".
 	flags.StringVar(&spec.Mode, "mode", "renew", "operation to benchmark: "+strings.Join(Modes, ", "))
 	flags.BoolVar(&spec.Protobuf, "protobuf", false, "use protobuf instead of JSON")
 	flags.IntVar(&spec.Workers, "workers", 64, "number of concurrent operations")
-	flags.IntVar(&spec.Connections, "connections", 0, "number of connections that the workers share (default: one per worker, up to 256; in the etcd modes, one per endpoint). HTTP/1.1 opens more as needed")
+	flags.IntVar(&spec.Connections, "connections", 0, "number of connections that the workers share; with HTTP/1.1, more are opened as needed (default: one per worker, up to 256; in the etcd modes, one per endpoint)")
 	flags.Float64Var(&spec.Rate, "rate", 0, "operations per second, started at fixed intervals (default unlimited)")
 	flags.DurationVar(&spec.Warmup, "warmup", time.Second, "warm-up time before the measurement")
 	flags.DurationVar(&spec.Duration, "duration", 10*time.Second, "duration of the measurement")
@@ -127,7 +127,7 @@ func addEtcdFlags(command *cobra.Command, etcd *Etcd) {
 	flags.StringVar(&etcd.CAFile, "etcd-cafile", "", "PEM file with the CA of the --etcd-endpoints certificates")
 	flags.StringVar(&etcd.CertFile, "etcd-certfile", "", "PEM client certificate for --etcd-endpoints")
 	flags.StringVar(&etcd.KeyFile, "etcd-keyfile", "", "PEM private key for --etcd-certfile")
-	flags.StringVar(&etcd.Prefix, "etcd-prefix", registryPrefix, "etcd key prefix to use if the server rejects keys under "+ownPrefix+", as Leasehold does")
+	flags.StringVar(&etcd.Prefix, "etcd-prefix", registryPrefix, "fallback etcd key prefix. The benchmark first tries "+ownPrefix+", which Leasehold rejects")
 }
 
 func echoServerCommand() *cobra.Command {

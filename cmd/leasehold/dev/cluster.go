@@ -65,7 +65,7 @@ Flags after -- are passed to each node. See "leasehold serve --help".`,
 	}
 	flags := command.Flags()
 	flags.StringVar(&layout.Dir, "dir", ".leasehold", "directory for data, certificates, tokens and logs; kept between runs")
-	flags.IntVar(&layout.BasePort, "base-port", 7443, "first port P: the nodes' API ports start at P and their peer ports at P+100; the load balancer uses P+50")
+	flags.IntVar(&layout.BasePort, "base-port", 7443, "API port of the first node; the peer ports start at this port + 100, and the load balancer uses this port + 50")
 	flags.IntVar(&layout.Nodes, "nodes", 3, "number of nodes")
 	flags.BoolVar(&layout.Kubernetes, "kubernetes", false, "let a local kube-apiserver use this cluster, either as its etcd for Leases or as an aggregated API server. The nodes' etcd ports start at --base-port+200; the etcd load balancer uses --base-port+199. Writes "+apiServerFlagsFile+" and "+aggregatedFile+" to --dir")
 	flags.BoolVar(&force, "force", false, "overwrite files in --dir, such as kubeconfig and tokens.csv, even if this command did not create them")

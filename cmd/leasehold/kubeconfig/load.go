@@ -101,7 +101,7 @@ func (c *Config) Files(context string) []string {
 func checkImplicit(config *api.Config) error {
 	for name, user := range config.AuthInfos {
 		if user.Exec != nil || user.AuthProvider != nil || user.TokenFile != "" {
-			return fmt.Errorf("user %q has a credential plugin or a token file, which is allowed only if you select this kubeconfig explicitly with --kubeconfig or KUBECONFIG", name)
+			return fmt.Errorf("user %q has a credential plugin or a token file, so you must select this kubeconfig explicitly with --kubeconfig or KUBECONFIG", name)
 		}
 	}
 	return nil

@@ -69,7 +69,7 @@ docs/reference/aggregated-api.md for the steps.`,
 	flags.StringVarP(&api.Namespace, "namespace", "n", api.Namespace, "namespace of the Service, which must exist")
 	flags.BoolVar(&api.Candidates, "lease-candidates", api.Candidates, "include the API versions of LeaseCandidates")
 	flags.StringVar(&api.AuthorizationUser, "authorization-user", "",
-		"user in the nodes' --authorization-kubeconfig; adds a ClusterRoleBinding and a FlowSchema so that this user can send SubjectAccessReviews")
+		"name of the user in the nodes' --authorization-kubeconfig; adds a ClusterRoleBinding and a FlowSchema so that this user can send SubjectAccessReviews")
 	flags.BoolVar(&undo, "undo", false, "print the objects that make kube-apiserver serve Leases itself again")
 	return command
 }

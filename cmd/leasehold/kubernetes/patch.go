@@ -98,8 +98,8 @@ The changes do not migrate existing Leases. On a running cluster, apply them onl
 	setting.List(flags, &o.addresses, "address", "URL at which kube-apiserver reaches Leasehold's etcd port (default "+balancer+", where the static Pod or a local load balancer listens)")
 	flags.BoolVar(&o.candidates, "lease-candidates", false, "store LeaseCandidates in Leasehold too")
 	flags.BoolVar(&o.watchCache, "watch-cache", true, "enable kube-apiserver's watch cache for Leases; set to false before a rollback with \"leasehold move back\"")
-	flags.BoolVar(&o.undo, "undo", false, "remove Leasehold's flags, and revert any --replace-override (\"patch config\" only)")
-	flags.BoolVar(&o.replace, "replace-override", false, "with \"patch config\", replace an --etcd-servers-overrides entry that stores Leases in a separate etcd; run \"leasehold move start\" first")
+	flags.BoolVar(&o.undo, "undo", false, "remove Leasehold's flags from kube-apiserver, and restore any entry that --replace-override replaced. Only for \"patch config\"")
+	flags.BoolVar(&o.replace, "replace-override", false, "replace an --etcd-servers-overrides entry that stores Leases in a separate etcd; run \"leasehold move start\" first. Only for \"patch config\"")
 	return command
 }
 
@@ -112,7 +112,7 @@ func (o override) render(what string, input io.Reader) (string, error) {
 	case what == "config":
 		return editKubeadmConfig(input, flags, notes)
 	case o.undo:
-		return "", errors.New("--undo works only with `patch config`. Without kubeadm, remove the flags from kube-apiserver manually. The output of `patch probes` does not need to be undone")
+		return "", errors.New("--undo works only with `patch config`. If you do not use kubeadm, remove the flags from kube-apiserver manually. The output of `patch probes` does not need to be undone")
 	case o.replace:
 		return "", errors.New("--replace-override works only with `patch config`")
 	case what == "probes":

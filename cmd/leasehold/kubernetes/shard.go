@@ -49,7 +49,7 @@ func (o override) editOverrides(current []string, servers string, notes map[stri
 	delete(notes, replacedNote)
 	switch {
 	case shard != "" && o.undo:
-		return nil, fmt.Errorf("the --etcd-servers-overrides entry %.300q does not have Leasehold's usual address, so it was not removed.\n"+
+		return nil, fmt.Errorf("the --etcd-servers-overrides entry %.300q was not removed, because its URL is not the one expected for Leasehold.\n"+
 			"If the entry points to etcd rather than Leasehold, there is nothing to undo.\nIf the entry points to Leasehold, repeat this command with the entry's URL as --address", shard)
 	case shard != "" && !o.replace:
 		return nil, fmt.Errorf("kube-apiserver already has the override %.300q in --etcd-servers-overrides.\n"+

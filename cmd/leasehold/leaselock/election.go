@@ -72,7 +72,7 @@ func (e Election) validate() error {
 	case e.Wait < 0:
 		return fmt.Errorf("invalid Wait %v: must not be negative", e.Wait)
 	case len(e.IdentityPrefix) > longestPrefix || !utf8.ValidString(e.IdentityPrefix):
-		return fmt.Errorf("invalid IdentityPrefix: must be UTF-8 of at most %d bytes", longestPrefix)
+		return fmt.Errorf("invalid IdentityPrefix: must be UTF-8 and at most %d bytes long", longestPrefix)
 	}
 	return nil
 }

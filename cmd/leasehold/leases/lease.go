@@ -182,7 +182,7 @@ func (r row) doubt() string {
 	case r.expires().IsZero():
 		return "never expires, so it does not show whether its holder is alive"
 	case !r.timed && r.ahead > r.duration:
-		return "has a renewal time " + span(r.ahead) + " in the future; check its holder's clock, or use --watch"
+		return "has a renewal time " + span(r.ahead) + " in the future; check its holder's clock, or use --watch to see whether it is being renewed"
 	}
 	return ""
 }

@@ -123,7 +123,7 @@ func removeCommand() *cobra.Command {
 		Short: "Remove a member from the cluster",
 		Long: `Remove a running or dead member from the cluster. If the member is running, its process exits. "leasehold cluster members" lists the IDs.
 
-Without --force, the removal is rejected unless a majority of the remaining voters responds. The last voter cannot be removed.
+A majority of the remaining voters must respond; --force skips this check. The last voter cannot be removed.
 
 The node's certificate stays valid, so the node can join again with an empty data directory. To revoke the certificate too, use
 "leasehold init --remove ID" or "leasehold init --join HOST --replace ID" instead of this command. If only the node's data is lost or corrupt, use "leasehold repair".`,

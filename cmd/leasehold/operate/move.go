@@ -28,7 +28,7 @@ const (
 const backWarning = `warning: the Leases' resourceVersions will decrease, and so will fencing tokens that are based on them.
 warning: every informer will relist the Leases, and kube-controller-manager sees no node heartbeats during its relist. With many thousands of
          Kubernetes nodes, raise kube-controller-manager's --node-monitor-grace-period first.
-warning: with Kubernetes 1.37 or later, restart kube-controller-manager afterwards. Otherwise a Kubernetes node that has just failed stays Ready.
+warning: with Kubernetes 1.37 or later, restart kube-controller-manager afterwards, or it may treat the lower resourceVersions as stale and keep a failed Kubernetes node Ready.
 `
 
 // MoveCommand groups the steps of a live move.
@@ -204,8 +204,8 @@ func moveCutCommand() *cobra.Command {
 	command := step.command(&cobra.Command{
 		Use:   "cut",
 		Short: "Cut over: store the Leases in Leasehold instead of etcd",
-		Long: `Make Leasehold the store of the Leases. All kube-apiservers must already write through Leasehold: the command waits for 30 seconds
-to pass without a Lease write that bypasses Leasehold. Lease requests pause during the cutover, usually for less than a second.
+		Long: `Make Leasehold the store of the Leases. All kube-apiservers must already write through Leasehold: the command waits until no Lease write
+has bypassed Leasehold for 30 seconds. Lease requests pause during the cutover, usually for less than a second.
 
 Next, run "leasehold move seal" to make the old Leases in etcd unreadable. To undo the cutover, use "leasehold move back".`,
 		Example: `  # Cut over to Leasehold
@@ -235,8 +235,10 @@ Restart the kube-apiservers again, then run "leasehold move finish".
 The Leases' resourceVersions will decrease, and so will fencing tokens that are based on them.
 
 Every informer will relist the Leases, and kube-controller-manager sees no node heartbeats during its relist. With many thousands of
-Kubernetes nodes, raise kube-controller-manager's --node-monitor-grace-period first. With Kubernetes 1.37 or later, restart kube-controller-manager afterwards. Otherwise a
-Kubernetes node that has just failed stays Ready.`,
+Kubernetes nodes, raise kube-controller-manager's --node-monitor-grace-period first.
+
+With Kubernetes 1.37 or later, restart kube-controller-manager afterwards, or it may treat the lower resourceVersions as stale and keep a
+failed Kubernetes node Ready.`,
 		Example: `  # Roll back to etcd
   leasehold move back --kubeconfig admin.kubeconfig`,
 	}, func(cmd *cobra.Command, status etcd.MoveStatus) error {
@@ -265,7 +267,7 @@ Kubernetes node that has just failed stays Ready.`,
 	}
 	command.Flags().BoolVar(&step.request.Force, "force", false, "continue even if a Leasehold node does not respond or cannot read the main etcd")
 	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "also copy LeaseCandidates back to etcd (automatic if Leasehold detects that they were migrated)")
-	command.Flags().DurationVar(&settle, "settle", etcd.MoveSettle, "time to wait after the rollback for informers to list again")
+	command.Flags().DurationVar(&settle, "settle", etcd.MoveSettle, "how long to wait after the rollback, so that clients' informers can relist Leases")
 	return command
 }
 
@@ -277,7 +279,7 @@ func moveFinishCommand() *cobra.Command {
 		Long: `Stop proxying requests to the main etcd, and delete Leasehold's copy of the Leases. Run it after "leasehold move back", or to cancel a
 migration before "leasehold move cut". A completed migration to Leasehold does not need this command.
 
-First restart all kube-apiservers without Leasehold's entry in --etcd-servers-overrides. The command waits for 30 seconds to pass without a write through Leasehold.`,
+First remove Leasehold from --etcd-servers-overrides, and restart all kube-apiservers. The command waits until no write has gone through Leasehold for 30 seconds.`,
 		Example: `  # Finish a rollback
   leasehold move finish --kubeconfig admin.kubeconfig`,
 	}, tellDone)

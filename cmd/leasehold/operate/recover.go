@@ -30,7 +30,8 @@ const whichRecoveryHelp = `Choose the command by what was lost:
   all data, or the data is wrong              leasehold snapshot restore`
 
 // replacementHelp is part of the help of recover and snapshot restore.
-const replacementHelp = `The old data is moved to replaced-TIME/ in the data directory. If the command is interrupted, run it again. Proxies and clients
+const replacementHelp = `The old data is kept in the data directory, in a subdirectory named replaced-TIME, where TIME is a timestamp.
+If the command is interrupted, run it again. Proxies and clients
 need no change, and fencing tokens keep rising if this host's clock is correct. Nodes of the old cluster stop serving once they connect to this node.
 
 Then return to three voters: run "leasehold repair --config" on each old host that still works, and replace the others with
@@ -61,8 +62,8 @@ To recover, run "leasehold status", which names the surviving node to use. On th
 Without a configuration file, use --from, --to, --id, --initial-cluster and --the-others-are-lost. The --from directory is not
 modified.
 
-In that mode, stop all old members first. If --initial-cluster names only this node, the command checks that they are stopped. Start
-the node within an hour; it repeats the check.
+In that mode, stop all old members first. If --initial-cluster names only this node, the command checks that the old members are
+stopped. Start the node within an hour of running the command. The node repeats the check when it starts.
 
 If --initial-cluster names several nodes, there is no such check. Start the other new members with
 empty data directories and the same --initial-cluster.`,
@@ -88,8 +89,8 @@ empty data directories and the same --initial-cluster.`,
 			return reportRecovery(cmd, recovery, result, err)
 		},
 	}
-	command.Flags().StringVar(&from, "from", "", "stopped node's data directory, or replaced-TIME/ directory, to recover from (with --config, defaults to the node's data directory)")
-	command.Flags().BoolVar(&lost, "the-others-are-lost", false, "without --config: confirm that no quorum can be restored and that no old member still runs")
+	command.Flags().StringVar(&from, "from", "", "directory to recover from: a stopped node's data directory, or the old data that an earlier repair, recovery or restore moved to a replaced-TIME/ subdirectory (default: the data directory set in the --config file)")
+	command.Flags().BoolVar(&lost, "the-others-are-lost", false, "confirm that the old cluster cannot regain a quorum and that all its members are stopped; required without --config")
 	f.add(command, "to")
 	configOr(command, &f.config, "to", "id", "initial-cluster")
 	return command
@@ -113,11 +114,11 @@ To restore:
 ` + replacementHelp + `
 
 The new cluster does not know about Leases acquired after the backup, and may grant them again. Before you restore, stop their holders or let
-those Leases expire. A job with "leasehold lock --once" that ran after the backup can run again. Clients that watch Leases list them again.
+those Leases expire. A job with "leasehold lock --once" that ran after the backup can run again. Clients that watch Leases will relist.
 
 Without a configuration file, use --data-dir, --id and --initial-cluster. Start the other members with empty data directories
-and the same --initial-cluster. Stop all old nodes first, or they could keep serving. In this mode, the command checks only the
-nodes in --former-members.`,
+and the same --initial-cluster. Stop all old nodes first, or they could keep serving. To have the command check that they are
+stopped, list them in --former-members. That check requires an --initial-cluster that names only this node.`,
 		Example: `  # Restore a backup on this host's stopped node
   leasehold snapshot restore leases.backup --config /etc/leasehold/serve.yaml`,
 		Args: cobra.ExactArgs(1),
@@ -154,12 +155,12 @@ type restoreFlags struct {
 
 func (f *restoreFlags) add(command *cobra.Command, dir string) {
 	flags := command.Flags()
-	flags.StringVar(&f.dir, dir, "", "without --config: data directory to prepare, which must be new or empty")
-	flags.StringVar(&f.id, "id", "", "without --config: ID of this node, which must be the lowest in --initial-cluster")
-	setting.Pairs(flags, &f.initial, "initial-cluster", "without --config: all members of the new cluster and their peer addresses, as ID=HOST:PORT,...")
-	setting.List(flags, &f.former, "former-members", "peer addresses (host:port) of old members to check, in addition to those listed in the --config file or the data directory")
-	flags.Uint64Var(&f.bump, "revision-bump", 0, "start the new cluster at the old data's revision plus this amount (default: start at the current Unix time in microseconds)")
-	flags.BoolVar(&f.force, "force", false, "continue even if other nodes still have a leader or have newer data; their newer data is lost")
+	flags.StringVar(&f.dir, dir, "", "data directory for the new cluster's first node; must be new or empty; use instead of --config")
+	flags.StringVar(&f.id, "id", "", "ID of this node; must be the lowest ID in --initial-cluster; use instead of --config")
+	setting.Pairs(flags, &f.initial, "initial-cluster", "all members of the new cluster and their peer addresses, as ID=HOST:PORT,...; use instead of --config")
+	setting.List(flags, &f.former, "former-members", "peer addresses (host:port) of the old cluster's members, used to check that it has stopped; adds to the addresses in the --config file and the data directory")
+	flags.Uint64Var(&f.bump, "revision-bump", 0, "amount to add to the old data's revision to get the new cluster's first revision (default: the first revision is the current Unix time in microseconds)")
+	flags.BoolVar(&f.force, "force", false, "continue even if the old cluster still has a leader or another node has newer data; the newer data is lost")
 }
 
 func (f *restoreFlags) recovery(cmd *cobra.Command) (r cluster.Recovery, err error) {
@@ -168,8 +169,10 @@ func (f *restoreFlags) recovery(cmd *cobra.Command) (r cluster.Recovery, err err
 		return r, errors.New("--revision-bump: must be greater than 0, or the new cluster would reuse old revisions")
 	}
 	for _, at := range f.former {
-		if !r.InPlace && (len(f.initial) != 1 || f.force) {
-			return r, errors.New("--former-members needs --config, except when --initial-cluster names only this node and --force is not set")
+		if !r.InPlace && len(f.initial) != 1 {
+			return r, errors.New("--former-members needs --config if --initial-cluster lists other nodes")
+		} else if !r.InPlace && f.force {
+			return r, errors.New("--former-members needs --config if --force is set")
 		}
 		if err := admin.CheckAddress(at); err != nil {
 			return r, fmt.Errorf("--former-members: %w", err)

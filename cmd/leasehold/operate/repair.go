@@ -64,10 +64,10 @@ stopped node's host, with --config, --abandon-recovery and a kubeconfig.
 
 With --check, the command changes nothing, and exits with 0 only if a repair is needed and possible.
 
-With --check and --config, a running node is only checked for whether it can join a recovered or restored cluster.
+With --check and --config, the node may be running. In that case, the command checks only whether the node can join the new cluster.
 
-With --check and --abandon-recovery, the exit status is instead 0 unless the new cluster runs on another host, or this node is running
-in a cluster with other members.`,
+With --check and --abandon-recovery, the command checks whether you can abandon the recovery from this host. The check fails if the new
+cluster runs on another host, or if this node is running in a cluster with other members.`,
 		Example: `  # Repair n3, whose data is corrupt
   leasehold repair --data-dir /var/lib/leasehold --id n3 \
     --kubeconfig admin.kubeconfig
@@ -100,7 +100,7 @@ in a cluster with other members.`,
 	flags.StringVar(&r.id, "id", "", "the node's ID, as given to \"leasehold serve\"")
 	setting.List(flags, &r.join, "join", "peer addresses (host:port) of the members to rejoin through (default all other members)")
 	flags.BoolVar(&r.dataLost, "data-is-lost", false, "confirm that an empty --data-dir is the right directory and that its data is lost")
-	flags.BoolVar(&r.abandon, "abandon-recovery", false, "with --config: discard the cluster that was recovered or restored on this node, and rejoin the original cluster")
+	flags.BoolVar(&r.abandon, "abandon-recovery", false, "discard the new cluster that a recovery or restore created on this node, and rejoin the old cluster; requires --config")
 	flags.BoolVar(&r.check, "check", false, "change nothing, and exit with 0 only if a repair is needed and possible")
 	flags.Lookup("output").Hidden = true // the command prints steps, not a table
 	configOr(command, &r.config, "data-dir", "id")
@@ -112,7 +112,7 @@ func (r *repairing) run(ctx context.Context) error {
 	if errors.Is(err, cluster.ErrSound) {
 		advice, member := r.ofSound(ctx)
 		if member && r.abandon && !r.check { // a repeated procedure goes on to start the node
-			r.say("nothing to abandon: %s is a member of the running cluster, and has no recovered or restored cluster of its own; %s", r.id, advice)
+			r.say("nothing to abandon: %s is already a member of the running cluster, so there is no recovery or restore to undo; %s", r.id, advice)
 			return nil
 		}
 		return fmt.Errorf("nothing was done: --data-dir: %w\n%s", err, advice)
@@ -179,8 +179,8 @@ func (r *repairing) ofSound(ctx context.Context) (advice string, member bool) {
 	away := fmt.Sprintf("move the contents of %s elsewhere", r.dir)
 	members, err := r.members(ctx)
 	if err != nil {
-		return fmt.Sprintf("Failed to check whether the data belongs to the running cluster: %v\nUnless you are performing or abandoning a recovery or restore, do the following:\n  1. %s\n"+
-			"  2. if the node logs an error that mentions another data directory or a restore, %s: the data is from another cluster", err, start, away), false
+		return fmt.Sprintf("Failed to check whether the data belongs to the running cluster: %v\nIf you are in the middle of a recovery or restore, or of undoing one, continue with that procedure. Otherwise:\n  1. %s\n"+
+			"  2. if the node logs an error that mentions another data directory or a restore, its data is from another cluster: %s", err, start, away), false
 	}
 	own, err := cluster.IncarnationOf(r.dir)
 	i := memberIndex(members, r.id)
@@ -211,7 +211,7 @@ func (r *repairing) members(ctx context.Context) ([]cluster.MemberStatus, error)
 	if err := r.ask.do(ctx, http.MethodGet, admin.MembersPath, nil, &list); errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	} else if err != nil {
-		return nil, fmt.Errorf("failed to list the members: %w\nA repair needs a quorum without %s. If the quorum is permanently lost, use `leasehold recover` or `leasehold snapshot restore`", err, r.id)
+		return nil, fmt.Errorf("failed to list the members: %w\nA repair needs a quorum of members other than %s. If the quorum is permanently lost, use `leasehold recover` or `leasehold snapshot restore`", err, r.id)
 	}
 	return list.Members, nil
 }

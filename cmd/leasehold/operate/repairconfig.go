@@ -57,12 +57,12 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 		r.say(canRepair, r.id)
 		return nil
 	case kept != "":
-		r.say("moved the old data to %s; it may contain writes that the cluster lacks, so keep it if you need them", kept)
+		r.say("moved the old data to %s; it may contain writes that exist nowhere else, so keep it if you need them", kept)
 	}
 	if !r.abandon {
 		r.say("now start %s as usual: it joins the new cluster (check with `leasehold cluster members`)", r.id)
 	} else if err := r.run(ctx); err != nil { // the old cluster still lists the node's former directory
-		return fmt.Errorf("%s has abandoned the recovered cluster, but cannot rejoin the old one yet: %s\nFix the error, and run the same command again",
+		return fmt.Errorf("%s has left the new cluster, but cannot rejoin the old one yet: %s\nFix the error, and run the same command again",
 			r.id, strings.TrimPrefix(err.Error(), "nothing was done: "))
 	}
 	return nil
@@ -98,7 +98,7 @@ func (r *repairing) checkRunning(ctx context.Context, node cluster.Directory) er
 		nodes, err := admin.AskLocally(ctx, r.dir)
 		for _, n := range nodes {
 			if n.ID == r.id && n.Ready {
-				return fmt.Errorf("%s is running, and its cluster is serving, so it needs no repair. To move it to a recovered or restored cluster, stop all the old nodes first", r.id)
+				return fmt.Errorf("%s is running, and its cluster is serving, so it needs no repair. To move the node to a cluster created by a recovery or restore, first stop all the old nodes", r.id)
 			} else if n.ID == r.id {
 				for _, member := range n.Members {
 					node.Join = append(node.Join, member.Address)

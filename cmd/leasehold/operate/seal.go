@@ -156,10 +156,12 @@ func (s *sealing) save(cmd *cobra.Command, client *etcdClient, gate string, revi
 	var earlier []*mvccpb.KeyValue
 	if filekind.Of(s.target.file) == filekind.Backup {
 		manifest, saved, err := backup.Read(s.target.file)
-		if !s.target.force && (err != nil || manifest.Node != sealNode) {
-			return fmt.Errorf("%s is an existing backup that is corrupt or was not saved by `leasehold move seal`: choose another file, or add --force to overwrite it", s.target.file)
-		}
-		if err == nil && manifest.Node == sealNode {
+		switch {
+		case !s.target.force && err != nil:
+			return fmt.Errorf("%s is an existing backup that cannot be read: %w\nchoose another file, or add --force to overwrite it", s.target.file, err)
+		case !s.target.force && manifest.Node != sealNode:
+			return fmt.Errorf("%s is an existing backup that was not saved by `leasehold move seal`: choose another file, or add --force to overwrite it", s.target.file)
+		case err == nil && manifest.Node == sealNode:
 			earlier = savedValues(client, saved, sealed)
 		}
 	}

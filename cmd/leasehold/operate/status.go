@@ -85,8 +85,8 @@ exit status is 1. If any node has an OIDC issuer's signing keys, --wait also wai
 		},
 	}
 	from.kube.Add(command)
-	command.Flags().StringVar(&from.dataDir, "data-dir", "", "data directory of a node on this host, to query it without a kubeconfig")
-	command.Flags().StringVar(&from.config, "config", "", "configuration file of a node on this host, to query it without a kubeconfig")
+	command.Flags().StringVar(&from.dataDir, "data-dir", "", "data directory of a node on this host; queries that node directly, with no need for a kubeconfig")
+	command.Flags().StringVar(&from.config, "config", "", "configuration file of a node on this host; queries that node directly, with no need for a kubeconfig")
 	addOutput(command, &output)
 	command.Flags().BoolVarP(&watch, "watch", "w", false, "refresh every two seconds until you press q or Ctrl-C")
 	command.Flags().DurationVar(&wait, "wait", 0, "how long to wait for all nodes to be ready, such as 30s or 2m")

@@ -58,13 +58,13 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 	if more := s.unasked - len(s.barred); more > 0 {
 		limits += fmt.Sprintf("; the kubeconfig has no context for %d of the %d members: `leasehold cluster members` lists all members", more, s.members)
 	} else if len(s.silent) > 0 && len(s.unlisted) > 0 {
-		limits += fmt.Sprintf("; the kubeconfig has no context named after %s: if a node was replaced, %s", strings.Join(s.unlisted, ", "), updateKubeconfig)
+		limits += fmt.Sprintf("; the kubeconfig has no context for these members: %s. If you replaced a node, %s", strings.Join(s.unlisted, ", "), updateKubeconfig)
 	}
 	switch {
 	case s.leader == "" && s.members == 0:
 		awaited := "see below"
 		if len(s.silent) > 0 {
-			awaited = "start " + strings.Join(s.silent, ", ") + " (unless you have just recovered or restored one of the listed nodes as a single-node cluster)"
+			awaited = "start " + strings.Join(s.silent, ", ") + ". If you have just recovered or restored one node as a single-node cluster, ignore this advice"
 		}
 		return "NOT SERVING: the cluster has not formed yet, and forms once all its members are running; " + awaited, false
 	case s.leader == "" && len(s.missing) == 0:

@@ -149,5 +149,5 @@ func TestAnOutdatedKubeconfigDoesNotHideAMember(t *testing.T) {
 	nodes[2] = removed
 	assert.ErrorContains(t, checkReady(nodes, ""), "not all nodes are ready")
 	sentence, _ := verdict(nodes)
-	assert.Contains(t, sentence, "the kubeconfig has no context named after n4")
+	assert.Contains(t, sentence, "the kubeconfig has no context for these members: n4")
 }

@@ -36,8 +36,8 @@ Stop all kube-apiservers first. To roll back without downtime, use "leasehold mo
 The objects get new resourceVersions from etcd. If those are lower than Leasehold's, restart every client that watches Leases, or it will
 receive no more events.
 
-Add --lease-candidates if kube-apiserver stored LeaseCandidates in Leasehold too. Without this flag, the command never deletes a
-LeaseCandidate, and copies one only if its resourceVersion is above etcd's revision.` + staticPodHelp,
+Add --lease-candidates if kube-apiserver stored LeaseCandidates in Leasehold too. By default, etcd's LeaseCandidates are never
+deleted, and the command copies only those LeaseCandidates whose resourceVersion in the backup is above etcd's current revision.` + staticPodHelp,
 		Example: `  # Replace the Leases of a kubeadm cluster with those of a backup
   leasehold snapshot to-etcd leases.backup --prune \
 ` + etcdFlagsExample,
@@ -65,7 +65,7 @@ LeaseCandidate, and copies one only if its resourceVersion is above etcd's revis
 	}
 	flags.register(command.Flags())
 	command.Flags().BoolVar(&scope.prune, "prune", false, "also delete Leases in etcd that are not in the backup")
-	command.Flags().BoolVar(&scope.candidates, "lease-candidates", false, "also write all LeaseCandidates, and with --prune, delete those that are not in the backup")
+	command.Flags().BoolVar(&scope.candidates, "lease-candidates", false, "also write the backup's LeaseCandidates to etcd; --prune then also deletes LeaseCandidates that are not in the backup")
 	command.Flags().BoolVar(&force, "force", false, "write even if --etcd-prefix looks wrong (no namespaces or Leases under it), or if --prune would delete all Leases")
 	return command
 }

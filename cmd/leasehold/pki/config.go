@@ -69,8 +69,8 @@ The command also completes pending operations. After "leasehold init", it starts
 
 To update only one host, pass its BUNDLE, such as host1.tar.
 
-If a host rejects the change, no host gets it, except for new certificate revocations. If a host is unreachable, the others still get the
-change. In both cases the command fails, and is safe to rerun.
+If a host rejects the change, only new certificate revocations are installed on the hosts. If a host is unreachable, the others still get
+the whole change. In both cases the command fails, and is safe to rerun.
 
 On a terminal, the command asks for confirmation if the change removes a permission.`,
 		Example: `  # Preview a change, and then install it
@@ -85,10 +85,10 @@ On a terminal, the command asks for confirmation if the change removes a permiss
 	}
 	flags := command.Flags()
 	flags.StringVar(&d.Place.Dir, "dir", "pki", dirUsage)
-	flags.BoolVar(&d.DryRun, "dry-run", false, "change no host; exit with 0 if nothing would change, 3 if something would, and 4 if anyone would lose a permission")
+	flags.BoolVar(&d.DryRun, "dry-run", false, "only check what would change on the hosts; exit with 0 if nothing would change, 3 if something would, and 4 if anyone would lose a permission")
 	flags.BoolVar(&d.Yes, "yes", false, "do not ask for confirmation if the change removes a permission")
-	flags.StringArrayVar(&d.Unrevoke, "unrevoke", nil, "allow undoing the revocation of this user, node ID or certificate fingerprint")
-	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host; the check may take 3 times as long, and the installation 12 times as long")
+	flags.StringArrayVar(&d.Unrevoke, "unrevoke", nil, "user, node ID or certificate fingerprint that this command is allowed to remove from the hosts' revocation lists")
+	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host; checking the new files on a host times out after 3 times this value, and installing them after 12 times this value")
 	flags.StringVar(&d.Only, "only", "", `set to "certificates" to install only the nodes' renewed certificates; a host that rejects them does not block the other hosts`)
 	flags.StringVar(&d.Remove, "remove", "", "ID of a node to remove from the cluster; cluster.yaml must mark it as retired (used by the scripts that \"leasehold init\" writes)")
 	flags.StringArrayVar(&d.Add, "add", nil, "ID of a new node to install and start after the other nodes are updated (used by the scripts that \"leasehold init\" writes)")
@@ -114,7 +114,7 @@ credentials differ, or an edit conflicts with a change in --dir, nothing is impo
 		RunE: runE(&i.Dir, func(_ *cobra.Command, exports []string) error { return i.Run(exports) }),
 	}
 	command.Flags().StringVar(&i.Place.Dir, "dir", "pki", dirUsage)
-	command.Flags().StringVar(&i.Prefer, "prefer", "", `ID of the node whose version wins a conflict, or "config" for the version in --dir`)
+	command.Flags().StringVar(&i.Prefer, "prefer", "", `which version of a conflicting file or setting to keep: a node ID for that node's version, or "config" for the version in --dir`)
 	return command
 }
 

@@ -50,10 +50,10 @@ rebuilds pki/ from the hosts, without the CA keys. Afterwards, replace the CAs w
 	setting.List(flags, &i.Balancers, "name", "NAME[:PORT] of a virtual IP or load balancer in front of the nodes (port 7493 if omitted). If repeated, kubeconfigs use the first. Not needed if each client runs its own \"leasehold proxy\"")
 	flags.StringVar(&i.Kubeadm, "kubeadm", "", "prepare to migrate Leases from kubeadm's etcd; --kubeadm=DIR sets kubeadm's certificate directory")
 	flags.Lookup("kubeadm").NoOptDefVal = site.KubeadmPKI
-	flags.BoolVar(&i.NoPackage, "no-package", false, "configure the nodes to run in any directory, without the .deb or .rpm package, systemd or root")
+	flags.BoolVar(&i.NoPackage, "no-package", false, "configure the nodes to run in any directory; the hosts then do not need the .deb or .rpm package, systemd or root")
 	flags.BoolVar(&i.Join, "join", false, "add the hosts to the existing cluster in --dir")
 	flags.BoolVar(&i.Adopt, "adopt", false, "rebuild a lost pki directory from the hosts of a running cluster")
-	flags.StringVar(&i.Replace, "replace", "", "ID or host of the node that HOST replaces; implies --join")
+	flags.StringVar(&i.Replace, "replace", "", "ID or host of an existing node to replace with the new HOST; implies --join")
 	flags.StringVar(&i.Remove, "remove", "", "ID or host of a node to remove; its certificates are revoked")
 	registerAuthorities(&i.Place, flags)
 	flags.IntVar(&i.Place.Days, "days", ca.CertificateDays, "validity of the node and admin certificates, in days")

@@ -152,7 +152,7 @@ balancer or the first server. Each node also has its own context, such as node-2
 	}
 	registerPerson(&who, command.Flags())
 	setting.List(command.Flags(), &servers, "server", "https URL of the load balancer or a node; if repeated, the current context uses the first (default the servers of the kubeconfig being renewed, or else those that \"leasehold init\" recorded)")
-	setting.List(command.Flags(), &locks, "lock", "NAME or NAMESPACE/NAME of a Lease that the client may hold (default none; --force without --lock or --group keeps the previous Leases)")
+	setting.List(command.Flags(), &locks, "lock", "NAME or NAMESPACE/NAME of a Lease that the client may hold (default none). A renewal with --force keeps the previous Leases; --lock or --group replaces them")
 	command.Flags().StringVarP(&namespace, "namespace", "n", "", "namespace of the kubeconfig's contexts and of the Leases in --lock (default the namespace of the kubeconfig being renewed, or else \"default\")")
 	command.Flags().BoolVar(&local, "local-proxy", false, "connect through a \"leasehold proxy\" on the client's machine; if the cluster uses the .deb or .rpm package, also write the proxy's configuration to NAME-proxy.tar")
 	command.Flags().StringVar(&file, "out", "", "file to write (default NAME.kubeconfig)")

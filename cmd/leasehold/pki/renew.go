@@ -29,7 +29,7 @@ A certificate is due for renewal in the last third of its validity period.
 --clients renews the client certificates that are due or expired: kubeconfigs and the files of "leasehold pki user". It skips revoked and
 replaced certificates. It also re-creates missing files, updates the node list in all kubeconfigs, and prints which files to copy to the clients.
 
---if-due does nothing unless a node or admin certificate is due. If it renews node certificates, it writes the script renew.sh. Run that
+--if-due renews only when a node or admin certificate is due. If it renews node certificates, it writes the script renew.sh. Run that
 instead of "leasehold config deliver": it installs the certificates on the hosts, changes no settings, and deletes itself on success.
 
 To renew one node or change its names, use "leasehold pki node --force". To renew one client, use "leasehold kubeconfig --force".`,
@@ -64,8 +64,8 @@ To renew one node or change its names, use "leasehold pki node --force". To rene
 	command.Flags().IntVar(&i.Place.Days, "days", ca.CertificateDays, "validity of the new certificates, in days; if not set, the previous validity is kept")
 	command.Flags().StringVar(&i.Kubeadm, "kubeadm", "", "kubeadm's certificate directory (default the directory that \"leasehold init\" used)")
 	command.Flags().BoolVar(&clients, "clients", false, "renew the client certificates that are due, instead of the node certificates")
-	command.Flags().BoolVar(&dryRun, "dry-run", false, "with --clients, only list the certificates that are due for renewal")
-	command.Flags().BoolVar(&ifDue, "if-due", false, "for a daily job: renew the node and admin certificates only if they are due, and write the script renew.sh in --dir to install them")
+	command.Flags().BoolVar(&dryRun, "dry-run", false, "list the certificates that are due for renewal, without renewing them; requires --clients")
+	command.Flags().BoolVar(&ifDue, "if-due", false, "renew the node and admin certificates only if they are due, and write the script renew.sh in --dir to install them; intended for a daily job")
 	command.MarkFlagsMutuallyExclusive("clients", "if-due")
 	return command
 }

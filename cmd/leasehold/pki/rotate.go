@@ -37,6 +37,6 @@ each client a new kubeconfig before "switch". If all of --dir is lost, first reb
 	}
 	registerAuthorities(&r.Place, command.Flags())
 	command.Flags().BoolVar(&r.Unchecked, "force", false, "continue even if a node is down, a node lacks the previous phase's files, or a client still uses the old CA")
-	command.Flags().BoolVar(&r.LostKeys, "lost-keys", false, "start the rotation without the keys of the current CAs; every client needs a new kubeconfig")
+	command.Flags().BoolVar(&r.LostKeys, "lost-keys", false, "start the rotation although the keys of the current CAs are lost; every client needs a new kubeconfig")
 	return command
 }

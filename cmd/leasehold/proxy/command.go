@@ -118,7 +118,7 @@ The load balancer is configured only by flags. It does not read the LEASEHOLD_* 
 	setting.List(flags, &config.Backends, "backends", "comma-separated host:port of each node's API (required without --kubeconfig)")
 	setting.List(flags, &config.ForwardPorts, "forward-port", "forward connections to this port on the nodes, such as the etcd port, instead of the API port. Specify one port for all backends, or one per backend. Health checks still use the API port")
 	flags.StringVar(&caFile, "ca-file", "", "PEM file with the CA of the nodes' serving certificates (required without --kubeconfig)")
-	flags.IntVar(&config.MaxConnections, "max-connections", defaultMaxConnections, "maximum number of client connections, lowered to fit the open file limit; at the limit, a new connection replaces an idle one or waits")
+	flags.IntVar(&config.MaxConnections, "max-connections", defaultMaxConnections, "maximum number of client connections; once it is reached, a new connection replaces an idle one or waits. Lowered automatically if the open file limit is too small")
 	flags.DurationVar(&config.ElectionTimeout, "election-timeout", cluster.DefaultElectionTimeout, "the nodes' --election-timeout, from which the load balancer derives its timeouts")
 	flags.DurationVar(&config.Interval, "interval", 0, "interval between health checks of a node (default half of --election-timeout)")
 	flags.DurationVar(&config.Timeout, "timeout", 0, "timeout for a health check or a connection attempt (default twice --election-timeout)")

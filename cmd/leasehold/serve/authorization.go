@@ -28,7 +28,7 @@ type AuthorizationConfig struct {
 
 func (c *AuthorizationConfig) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.Kubeconfig, "authorization-kubeconfig", "",
-		"kubeconfig of a Kubernetes cluster to ask, with a SubjectAccessReview, when the local RBAC rules do not allow a request")
+		"kubeconfig of a Kubernetes cluster to delegate authorization to; if the local RBAC rules do not allow a request, the node sends that cluster a SubjectAccessReview")
 	flags.DurationVar(&c.AllowedTTL, "authorization-webhook-cache-authorized-ttl", 10*time.Second,
 		"how long to cache 'authorized' responses from the cluster in --authorization-kubeconfig")
 	flags.DurationVar(&c.DeniedTTL, "authorization-webhook-cache-unauthorized-ttl", 10*time.Second,

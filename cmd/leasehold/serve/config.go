@@ -172,7 +172,7 @@ func NodeFlags() *pflag.FlagSet {
 // register binds every field to a flag and sets the defaults.
 func (c *Config) register(flags *pflag.FlagSet) {
 	c.flags = flags
-	flags.StringVar(&c.ID, "id", "", "ID of this node (required); must match its peer certificate. Without --join, it must also be in --initial-cluster")
+	flags.StringVar(&c.ID, "id", "", "ID of this node (required); must match its peer certificate. Without --join, the ID must also be listed in --initial-cluster")
 	flags.StringVar(&c.DataDir, "data-dir", "", "directory for the Raft log and snapshots (required)")
 	flags.StringVar(&c.Listen, "listen", "127.0.0.1:7443", "host:port to listen on for API requests")
 	flags.StringVar(&c.AdvertiseURL, "advertise-url", "",
@@ -182,11 +182,11 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.ClientCAFile, "client-ca-file", "",
 		"PEM file with the CAs that sign client certificates; the common name is the user, and the organizations are the groups")
 	flags.StringVar(&c.RevocationFile, "revocation-file", "",
-		`file that lists the certificates to reject on the API, etcd and peer ports, as "leasehold pki revoke" writes it`)
+		`file that lists the certificates to reject on the API, etcd and peer ports; "leasehold pki revoke" writes this file`)
 	flags.StringVar(&c.TLSMinVersion, "tls-min-version", "VersionTLS12",
 		"minimum TLS version on the API and etcd ports: VersionTLS12 or VersionTLS13; peers always use TLS 1.3")
 	flags.BoolVar(&c.PreferHTTP2, "prefer-http2", true,
-		"prefer HTTP/2 over HTTP/1.1; false uses less CPU per request, but needs one connection per watch and has no keepalive pings")
+		"prefer HTTP/2 over HTTP/1.1; if false, clients use HTTP/1.1, which takes less CPU per request, but needs one connection per watch and has no keepalive pings")
 	flags.StringVar(&c.TokenAuthFile, "token-auth-file", "", `CSV file with static bearer tokens: token,user,uid,"group,group"`)
 	flags.StringVar(&c.AuthenticationConfig, "authentication-config", "",
 		"file with a Kubernetes AuthenticationConfiguration that lists the trusted JWT (OIDC) issuers")
@@ -205,16 +205,16 @@ func (c *Config) register(flags *pflag.FlagSet) {
 			"(required unless --join is set)")
 	setting.List(flags, &c.Join, "join",
 		"peer addresses (host:port) of existing members, through which a node with an empty data directory joins the cluster")
-	flags.BoolVar(&c.JoinAsNonvoter, "join-as-nonvoter", false, `with --join, remain a non-voter until "leasehold cluster promote" is run`)
+	flags.BoolVar(&c.JoinAsNonvoter, "join-as-nonvoter", false, `remain a non-voter after joining with --join, until "leasehold cluster promote" is run`)
 	flags.IntVar(&c.PromoteAt, "promote-at", 0,
-		"promote all non-voters to voters once this many members are reachable; for example, 3 with --join-as-nonvoter takes a cluster from one voter straight to three (default never)")
+		"number of reachable members at which all non-voters are promoted to voters. For example, with --promote-at=3 and --join-as-nonvoter, a cluster grows from one voter straight to three (default never)")
 	flags.StringVar(&c.BootstrapMarker, "bootstrap-marker-file", "",
-		"file outside the data volume that marks the cluster as created; a node without data uses --join if the file exists, and --initial-cluster if it does not")
+		"file outside the data volume that marks the cluster as created; a node with an empty data directory uses --join if the file exists, and otherwise --initial-cluster")
 	flags.StringVar(&c.podUID, "pod-uid", "",
 		"UID of this node's Pod in a StatefulSet; lets the node rejoin the cluster automatically after losing its volume, or after a recovery from quorum loss")
-	flags.StringVar(&c.podKubeconfig, "pod-kubeconfig", "", "with --pod-uid, an administrator's kubeconfig that has a context for each Pod")
+	flags.StringVar(&c.podKubeconfig, "pod-kubeconfig", "", "administrator's kubeconfig with a context for each Pod of the StatefulSet; used with --pod-uid")
 	flags.BoolVar(&c.SharedCA, "shared-ca", false,
-		"use the same CA for --peer-ca-file and --client-ca-file, as with kubeadm's etcd CA; "+
+		"declare that --peer-ca-file and --client-ca-file are deliberately the same CA, such as kubeadm's etcd CA; "+
 			"anyone with a client certificate from that CA is an administrator")
 	flags.StringVar(&c.PeerCertFile, "peer-cert-file", "", "PEM file with the certificate that this node presents to its peers (required)")
 	flags.StringVar(&c.PeerKeyFile, "peer-key-file", "", "PEM file with the private key for --peer-cert-file (required)")
@@ -224,7 +224,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 			"(default 2 GiB, less if memory is under 8.25 GiB or the data volume under 10 GiB)")
 	flags.DurationVar(&c.HistoryAge, "history-age", 5*time.Minute, "how long to keep past changes for watches")
 	flags.Int64Var(&c.HistoryBytes, "history-bytes", 32<<20, "maximum memory for past changes, in bytes")
-	flags.Int64Var(&c.SnapshotBytes, "snapshot-bytes", 64<<20, "take a snapshot after this many bytes of Raft log")
+	flags.Int64Var(&c.SnapshotBytes, "snapshot-bytes", 64<<20, "bytes of Raft log to write between snapshots")
 	flags.Int64Var(&c.TrailingBytes, "trailing-bytes", 64<<20, "bytes of Raft log to keep after a snapshot, for slow followers")
 	flags.DurationVar(&c.ElectionTimeout, "election-timeout", cluster.DefaultElectionTimeout,
 		"how long a follower waits without contact from the leader before it starts an election; "+
@@ -236,7 +236,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.IntVar(&c.MaxWatches, "max-watches", 0,
 		"maximum number of open watches on the API port (default one per 128 KiB of memory, at most 20000)")
 	flags.DurationVar(&c.ShutdownDelay, "shutdown-delay", 0,
-		"at shutdown, how long to keep serving while reporting not ready, so that load balancers can remove the node")
+		"how long to keep serving after shutdown begins; meanwhile the node reports not ready, so that load balancers can remove it")
 	flags.DurationVar(&c.ShutdownGrace, "shutdown-grace", 20*time.Second, "how long to wait for in-flight requests during shutdown")
 	flags.Var(&c.FeatureGates, "feature-gates", "feature gates, as in kube-apiserver: "+strings.Join(knownGates, ", "))
 	flags.BoolVar(&c.LenientMicroTime, "lenient-microtime", false,
@@ -248,7 +248,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 		"elect Lease holders from LeaseCandidates, like kube-apiserver's CoordinatedLeaderElection feature gate; "+
 			"defaults to false while any member uses --etcd-listen")
 	flags.BoolVar(&c.PublishIdentity, "publish-identity", true,
-		"keep a Lease in kube-system that shows that this node is running, as kube-apiserver does; "+
+		"create and renew a Lease in kube-system to show that this node is running, as kube-apiserver does; "+
 			"defaults to false while any member uses --etcd-listen")
 	flags.StringVar(&c.Identity, "identity", "",
 		"string used to name the Lease that --publish-identity creates; must differ between nodes on one host "+

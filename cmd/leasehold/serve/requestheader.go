@@ -19,7 +19,7 @@ type RequestHeaderConfig struct {
 
 func (c *RequestHeaderConfig) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.ClientCAFile, "requestheader-client-ca-file", "",
-		"PEM file with the CAs of front proxies, such as kube-apiserver, that may set the user in request headers")
+		"PEM file with the CAs that sign the client certificates of front proxies, such as kube-apiserver; these proxies may set the user in request headers")
 	setting.List(flags, &c.Names, "requestheader-allowed-names", "allowed common names of front proxy certificates (default any name)")
 	setting.List(flags, &c.UserHeaders, "requestheader-username-headers",
 		"request headers in which a front proxy sets the user name (default X-Remote-User)")

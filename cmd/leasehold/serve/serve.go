@@ -221,7 +221,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	if err != nil {
 		return err
 	}
-	publishIdentity, err := newIdentityPublisher(node, nodeStatus, &config, logger)
+	renewIdentityLease, err := newIdentityPublisher(node, nodeStatus, &config, logger)
 	if err != nil {
 		return err
 	}
@@ -253,7 +253,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	startup.peerSettings = &nodeStatus.peerSettings
 	startup.setAPIHandler(apiHandler)
 	components.add("requests", func() { drain(server, stopEtcd, config, logger) }) // in-flight requests finish before the node transfers leadership and closes
-	components.add("identity Lease", process.Background(ctx, publishIdentity))     // writes to the store, so it must stop before the node
+	components.add("identity Lease", process.Background(ctx, renewIdentityLease))  // writes to the store, so it must stop before the node
 	components.add("controllers", process.Background(ctx, runControllers))         // the controllers write to the store, so they must stop before the node
 	components.add("client certificate recheck", process.Background(ctx, func(ctx context.Context) { access.recheckClientCertificates(ctx, &limiter.clients) }))
 	components.add("memory management", process.Background(ctx, limiter.run))

@@ -60,7 +60,7 @@ func Parse(data []byte, keys map[string][]byte) (*Config, error) {
 		return nil, fmt.Errorf("%s: must be a %s, got %s", mistaken.Field, inYAML(mistaken.Type.Kind()), mistaken.Value)
 	}
 	if runtime.IsNotRegisteredError(err) && kind != nil {
-		return nil, fmt.Errorf("kind %q of %q: must be AuthenticationConfiguration of apiserver.config.k8s.io/v1", kind.Kind, kind.GroupVersion())
+		return nil, fmt.Errorf("got kind %q and apiVersion %q; expected AuthenticationConfiguration and apiserver.config.k8s.io/v1", kind.Kind, kind.GroupVersion())
 	}
 	if err != nil {
 		return nil, err

@@ -58,7 +58,7 @@ func TestConfigurationsThatSayNothingOrTooMuchAreRefused(t *testing.T) {
 		{oneIssuer + "jwt: []\n", keys, `line 7: key "jwt" already set in map`},
 		{oneIssuer, "", "keys of " + far + ": the file is empty"},
 		{oneIssuer, keys + keys, "found a second document"},
-		{oneIssuer, `{"keys": []}`, "JSON Web Key Set, or an empty one"},
+		{oneIssuer, `{"keys": []}`, "JSON Web Key Set with at least one key"},
 	} {
 		_, err := jwt.Parse([]byte(c.config), map[string][]byte{far: []byte(c.keys)})
 		assert.ErrorContains(t, err, c.want)

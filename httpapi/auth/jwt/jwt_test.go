@@ -427,12 +427,12 @@ func TestConfigurationsThatCannotBeAreRefused(t *testing.T) {
 		want string
 	}{
 		"unknown field":      {good + "unknown: 1\n", nil, `unknown field "unknown"`},
-		"another kind":       {"apiVersion: v1\nkind: Pod\n", nil, `kind "Pod" of`},
+		"another kind":       {"apiVersion: v1\nkind: Pod\n", nil, `kind "Pod" and apiVersion`},
 		"no https":           {strings.Replace(good, "https://far", "http://far", 1), nil, "jwt[0].issuer.url"},
 		"no audience":        {strings.Replace(good, "[leasehold]", "[]", 1), nil, "jwt[0].issuer.audiences"},
 		"no such expression": {strings.Replace(good, "claims.hd", "claims.", 1), nil, "jwt[0].claimMappings.extra[0].valueExpression"},
 		"keys of nobody":     {good, map[string][]byte{"https://else.example": h.jwks(t)}, "https://else.example: this URL does not match any jwt[].issuer.url"},
-		"keys that are none": {good, map[string][]byte{far: []byte("{}")}, "keys of https://far.example: not a JSON Web Key Set, or an empty one"},
+		"keys that are none": {good, map[string][]byte{far: []byte("{}")}, "keys of https://far.example: expected a JSON Web Key Set with at least one key"},
 		"keys and a discovery": {strings.Replace(good, "    audiences", "    discoveryURL: https://b.example/x\n    audiences", 1), map[string][]byte{far: h.jwks(t)},
 			"jwt[0].issuer.discoveryURL: Forbidden"},
 	} {

@@ -17,7 +17,7 @@ type keySet struct{ keys []jose.JSONWebKey }
 func parseKeys(data []byte) (*keySet, error) {
 	var file publishedKeys
 	if err := json.Unmarshal(data, &file); err != nil || len(file.Keys) == 0 {
-		return nil, errors.New(`not a JSON Web Key Set, or an empty one: expected {"keys": [...]}, from the issuer's jwks_uri or "kubectl get --raw /openid/v1/jwks"`)
+		return nil, errors.New(`expected a JSON Web Key Set with at least one key, {"keys": [...]}: get it from the issuer's jwks_uri or "kubectl get --raw /openid/v1/jwks"`)
 	}
 	set := &keySet{}
 	for i, data := range file.Keys {

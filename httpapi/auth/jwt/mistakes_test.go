@@ -61,7 +61,7 @@ func TestKeysForOtherEndsDoNotCount(t *testing.T) {
 
 func TestWrongKindsAndTypesAreToldInWordsOfTheFile(t *testing.T) {
 	for text, want := range map[string]string{
-		"apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration": `kind "ClusterConfiguration" of "kubeadm.k8s.io/v1beta4": must be AuthenticationConfiguration of apiserver.config.k8s.io/v1`,
+		"apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration": `got kind "ClusterConfiguration" and apiVersion "kubeadm.k8s.io/v1beta4"; expected AuthenticationConfiguration and apiserver.config.k8s.io/v1`,
 		strings.ReplaceAll(login, "[leasehold]", "leasehold"):            "jwt.issuer.audiences: must be a list, got string",
 	} {
 		_, err := jwt.Parse([]byte(text), nil)

@@ -29,8 +29,8 @@ func NewMetrics() *Metrics {
 		pings: vector("pings_total", "Liveness pings of LeaseCandidates (writes of spec.pingTime), by outcome: sent, refused (write conflict) or failed. Each sent ping is counted again later, as answered or silent (no response).", "outcome"),
 		removed: vector("candidates_removed_total", "Deletions of expired LeaseCandidates, by outcome: done, refused (the candidate was renewed first) or failed.",
 			"outcome"),
-		leases: gauge("leases", "Leases under coordinated leader election. 0 unless this node is the Raft leader."),
-		known:  gauge("candidates", "LeaseCandidates known to this node. 0 unless this node is the Raft leader."),
+		leases: gauge("leases", "Leases under coordinated leader election. Only the Raft leader counts them; other nodes report 0."),
+		known:  gauge("candidates", "LeaseCandidates known to this node. Only the Raft leader counts them; other nodes report 0."),
 	}
 	// A trouble is counted once, and Prometheus sees no increase in a series that begins at 1.
 	m.elections.WithLabelValues("trouble", "no_answer")

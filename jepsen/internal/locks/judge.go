@@ -54,7 +54,7 @@ func Judge(dir fs.FS, least int) (Judgement, error) {
 		invalid("too few lock handovers: the run had %d, but at least %d are required", j.Total, least)
 	}
 	if j.HandOvers[clean] == 0 {
-		invalid("normal lock handover was not tested: no lock passed to a new holder without a fault")
+		invalid("normal lock handover was not tested: the run had no fault-free handover")
 	}
 	for _, f := range faults {
 		if j.HandOvers[f.name] == 0 {

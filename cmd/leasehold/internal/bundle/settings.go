@@ -57,7 +57,7 @@ func (s *Settings) parse(data []byte) error {
 			continue
 		}
 		if root.Kind != yaml.MappingNode || s.entries != nil || len(root.Content) > 2000 {
-			return fmt.Errorf("line %d: expected one YAML document with at most 1000 lines of KEY: VALUE", root.Line)
+			return fmt.Errorf("line %d: expected a single YAML document of KEY: VALUE pairs, with at most 1000 keys", root.Line)
 		}
 		s.Header, s.footer = document.HeadComment, document.FootComment
 		for pair := range slices.Chunk(root.Content, 2) {

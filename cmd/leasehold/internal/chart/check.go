@@ -101,7 +101,7 @@ would be skipped. If a safe change deletes Pods, the command also removes their 
 	flags.StringArrayVar(&mounts, "mount", nil, "path mounted in the nodes' Pods but not in this Job's Pod; the check assumes that files under it exist")
 	flags.StringArrayVar(&writable, "writable-mount", nil, "like --mount, for a directory in which the nodes can write")
 	flags.StringVar(&c.runningDir, "running-dir", "", "directory where the nodes' current ConfigMap (before the change) is mounted")
-	flags.StringVar(&c.ownPod, "pod", "", "name of this command's own Pod; its image is taken as the nodes' new image")
+	flags.StringVar(&c.ownPod, "pod", "", "name of the Pod that runs this check; the check assumes that the nodes will use this Pod's image")
 	flags.StringArrayVar(&c.rerun, "rerun", nil, "name of a Job to delete if the check passes, so that Helm creates and runs the Job again")
 	return command
 }

@@ -62,7 +62,7 @@ func deliverCommand() *cobra.Command {
 			return errors.Join(failures...)
 		},
 	}
-	command.Flags().StringVar(&service, "service", "", "Service in SOURCE-NAMESPACE; its ClusterIP replaces its DNS name in --kubeconfig-text")
+	command.Flags().StringVar(&service, "service", "", "name of a Service in SOURCE-NAMESPACE; in --kubeconfig-text, the Service's DNS name is replaced with its ClusterIP")
 	command.Flags().StringVar(&kubeconfig, "kubeconfig-text", "", "value for the key \"kubeconfig\" in each Secret; if empty, the key is removed")
 	command.MarkFlagsRequiredTogether("service", "kubeconfig-text")
 	return command

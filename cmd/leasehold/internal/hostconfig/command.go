@@ -50,7 +50,7 @@ Without --force, the command changes nothing if:
 			case i.only != "" && i.only != bundle.OnlyRevocations && i.only != bundle.OnlyCertificates:
 				return fmt.Errorf("--only: %q is invalid: must be %s or %s", i.only, bundle.OnlyRevocations, bundle.OnlyCertificates)
 			case format != "" && (format != "json" || !dryRun):
-				return errors.New("--output must be json, and requires --dry-run")
+				return errors.New("--output is supported only as --dry-run --output json")
 			case dryRun:
 				return i.dryRun(cmd.Context(), args[0], format == "json")
 			}
@@ -61,9 +61,9 @@ Without --force, the command changes nothing if:
 	flags.BoolVar(&dryRun, "dry-run", false, "only check the bundle and print the changes; exit with 0 if nothing would change, 3 if something would, and 4 if a user would lose a permission")
 	flags.StringVarP(&format, "output", "o", "", "output format for --dry-run: \"json\" prints one line of JSON")
 	flags.BoolVar(&i.force, "force", false, "install the bundle even if the safety checks fail; locally edited files are backed up")
-	flags.StringVar(&i.only, "only", "", `install only one part of the bundle, even if the host has local edits: "revocations" (newly revoked certificates) or "certificates" (the node's renewed certificates)`)
-	flags.StringArrayVar(&i.unrevoke, "unrevoke", nil, "allow undoing the revocation of this user, node ID or certificate fingerprint")
-	flags.StringVar(&i.removed, "removed", "", "treat this node ID as already removed from the cluster (for --dry-run or --only)")
+	flags.StringVar(&i.only, "only", "", `the only part of the bundle to install: "revocations" (newly revoked certificates) or "certificates" (the node's renewed certificates). Works even if the host has local edits`)
+	flags.StringArrayVar(&i.unrevoke, "unrevoke", nil, "user, node ID or certificate fingerprint that the bundle is allowed to remove from the revocation list")
+	flags.StringVar(&i.removed, "removed", "", "ID of a node that the safety checks treat as already removed from the cluster; use with --dry-run or --only")
 	flags.StringVar(&i.root, "root", "", rootUsage)
 	return command
 }
@@ -75,7 +75,7 @@ func ExportCommand() *cobra.Command {
 		Use:   "export [DIRECTORY]",
 		Short: "Print this host's configuration as JSON",
 		Long: `Print the configuration of this host's node as JSON, including its keys and tokens. "leasehold config adopt" takes this output as its
-input. If the node runs without the leasehold package, specify the node's directory, such as leasehold-n1.`,
+input. For a node that was set up with --no-package, specify the node's directory, such as leasehold-n1.`,
 		Example: `  # Export the files in /etc/leasehold and /etc/leasehold-proxy
   sudo leasehold config export >host1.leasehold-export`,
 		Args: cobra.MaximumNArgs(1),

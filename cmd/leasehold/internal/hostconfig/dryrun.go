@@ -92,7 +92,7 @@ func (i *installer) describeChanges(ctx context.Context, r *preview.Report) {
 		r.Changes = append(r.Changes, "undoes the revocation of "+entry.String())
 	}
 	if len(r.Changes)+len(r.Losses) == 0 && len(i.changed) > 0 {
-		r.Changes = []string{"updates " + i.short(i.changed) + ", with the same settings and permissions"}
+		r.Changes = []string{"updates " + i.short(i.changed) + ", but the node would run with the same settings and permissions"}
 	}
 	if installed := i.host.Installed; installed != nil && len(i.revoked.undone) == 0 {
 		isOther := func(name string) bool { return name != i.home.Name(bundle.RevokedFile) }

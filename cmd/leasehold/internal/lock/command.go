@@ -55,7 +55,7 @@ last ran and whether it succeeded, use "leasehold leases NAME".
 lock works with Leasehold and with any Kubernetes cluster, and needs permission to get, watch, create and update the Lease. On Leasehold,
 "leasehold kubeconfig --user USER --lock NAME" creates a user with these permissions. A renewed kubeconfig is reloaded without a restart.
 
-The exit status is the command's, or 128 + the signal that terminated it, except for:
+The exit status is normally the command's, or 128 + the signal that terminated it. lock also has its own exit statuses:
     0   --once skipped the command
    75   --wait timed out
   124   the Lease was lost, and the command was terminated
@@ -117,15 +117,15 @@ func Command() *cobra.Command {
 	flags := command.Flags()
 	flags.DurationVar(&o.duration, "duration", shortestDuration,
 		"Lease duration (15s to 24h, in whole seconds): how long others wait to take over if the holder stops renewing")
-	flags.DurationVar(&o.wait, "wait", 0, "exit with status 75 if another client is still renewing the Lease after this long, such as 0 or 5m (default no limit)")
+	flags.DurationVar(&o.wait, "wait", 0, "how long to wait for the Lease, such as 0 or 5m; if another client is still renewing it then, exit with status 75 (default no limit)")
 	flags.DurationVar(&o.gracePeriod, "grace-period", defaultGracePeriod,
-		"how long child processes may keep running after the command exits, even if a signal such as SIGTERM stopped it. The Lease stays held meanwhile")
+		"how long child processes may keep running after the command exits; the Lease stays held meanwhile. Also applies if a signal such as SIGTERM stopped the command")
 	flags.BoolVar(&o.keepDetached, "keep-detached", false,
-		"if the command exits on its own, let its detached (setsid) processes, such as gpg-agent or a shared ssh connection, keep running without the Lease")
+		"leave the command's detached (setsid) processes running after the Lease is released, such as gpg-agent or a shared ssh connection; applies only if the command exits on its own")
 	flags.StringVar(&o.signalMode, "signal-mode", signalGroup,
 		`where to forward signals: "group" (the command's process group) or "command" (only the command's own process). With "command", HUP, USR1 and USR2 are ignored while waiting for the Lease`)
 	flags.StringVar(&o.once, "once", "",
-		"run the command at most once per key, such as today's date. A failed run counts. The key must sort after the previous key, or the command is skipped")
+		"key that identifies this run, such as today's date. The command runs at most once per key, even if it fails. It is also skipped if the key sorts before the previous run's key")
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "print only warnings and errors")
 	flags.StringVarP(&o.namespace, "namespace", "n", "", "namespace of the Lease (default the kubeconfig context's namespace, or \"default\")")
 	return command
@@ -144,7 +144,7 @@ func (o options) validate(hasKey bool) error {
 	case hasKey && o.once == "": // as from a $(...) that failed
 		return errors.New("--once: the key is empty")
 	case len(o.once) > longestKey || !utf8.ValidString(o.once):
-		return fmt.Errorf("--once: the key must be UTF-8 of at most %d bytes", longestKey)
+		return fmt.Errorf("--once: the key must be UTF-8 and at most %d bytes long", longestKey)
 	}
 	return nil
 }

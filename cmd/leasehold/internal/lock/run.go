@@ -229,7 +229,7 @@ func (w *wrapper) finish(outcome guard.Outcome, failure error) error {
 	} else { // until the Lease expires, systemd or a container runtime has time to kill them
 		w.recordUnkillable(outcome.Survivors)
 		_ = w.contender.Abandon() // fails if the Lease is lost
-		w.warn("cannot kill the processes %s; they keep running without the Lease", list(outcome.Survivors))
+		w.warn("cannot kill the processes %s; they keep running without the Lease, so another host may run the command at the same time. Terminate them as root", list(outcome.Survivors))
 	}
 	if len(outcome.Kept) > 0 {
 		w.tell("left %s running (--keep-detached)", list(outcome.Kept))

@@ -180,7 +180,7 @@ func (s *Cluster) validate() error {
 	for i, node := range s.Nodes {
 		switch {
 		case len(validation.IsDNS1123Subdomain(node.ID)) > 0 || node.API.host == "":
-			return fmt.Errorf("node entry %d must have valid \"id\" and \"api\" fields", i+1)
+			return fmt.Errorf("node entry %d needs an \"id\" that is a lowercase DNS name, and an \"api\" address", i+1)
 		case node.SSHUser != "" && !sshUser.MatchString(node.SSHUser):
 			return errSSHUser(node.SSHUser)
 		case node.API.port+etcdOffset > 65535:

@@ -28,7 +28,7 @@ func (d *Dir) readCheckout() *bundle.Git {
 	isShallow := func() bool { return git("rev-parse", "--is-shallow-repository") == "true\n" }
 	if isShallow() {
 		if git("fetch", "--unshallow"); isShallow() {
-			d.note("warning: `git fetch --unshallow` failed in %s, so the hosts may reject changes from this shallow clone; clone the repository without --depth", d.Place.Dir)
+			d.note("warning: `git fetch --unshallow` failed in %s, so the hosts may reject changes from this shallow clone; make a full clone (without --depth)", d.Place.Dir)
 		}
 	}
 	for line := range strings.Lines(git("log", "--no-show-signature", "--format=%ct %at %ae %s")) {

@@ -146,8 +146,10 @@ func (d *Delivery) checkOptions() error {
 		return errNoSite(d.Place.Dir)
 	case d.Timeout <= 0:
 		return errors.New("--timeout must be positive")
-	case d.Only != "" && (d.Only != bundle.OnlyCertificates || d.Remove != "" || len(d.Add) > 0):
-		return fmt.Errorf("--only must be %s, and cannot be used to add or remove a node", bundle.OnlyCertificates)
+	case d.Only != "" && d.Only != bundle.OnlyCertificates:
+		return fmt.Errorf("--only must be %s, not %q", bundle.OnlyCertificates, d.Only)
+	case d.Only != "" && (d.Remove != "" || len(d.Add) > 0):
+		return errors.New("--only cannot be used to add or remove a node")
 	case d.Remove != "" && d.former() == nil:
 		return fmt.Errorf("--remove: node %q is not marked as retired in %s\nif you have undone the node's removal, delete the members*.sh script in --dir that names this node", d.Remove, siteFile)
 	}

@@ -83,7 +83,7 @@ func FormerClient(ctx context.Context, place ca.Place, path string, who ca.Perso
 		switch {
 		case isPair:
 		case own || place.Force:
-			d.note("the previously issued %s had the namespace %q and the server %s; reusing both unless a flag overrides them", record.File, namespace, record.Server)
+			d.note("the previously issued %s had the namespace %q and the server %s; using these as the defaults for --namespace and --server", record.File, namespace, record.Server)
 			if former.Namespace = record.Namespace; d.cluster != nil || record.Nodes != nil { // otherwise, v0.6.0 may have omitted further servers
 				former.Servers = d.cluster.recordedServers(*record)
 			}
@@ -131,7 +131,7 @@ func (d *Dir) recordOf(path string, who ca.Person) (*ca.Record, error) {
 
 func serverContexts(servers []string) ([]kubeconfig.Server, error) {
 	if len(servers) == 0 {
-		return nil, errors.New("--server is required, unless you run this command where you ran `leasehold init` or specify its --dir")
+		return nil, errors.New("--server is required: no server addresses are known. To use the recorded ones, run this command where you ran `leasehold init`, or specify its --dir")
 	}
 	contexts := []kubeconfig.Server{{Name: "cluster", URL: servers[0]}}
 	for i, server := range servers {

@@ -121,7 +121,7 @@ func hasNodes(dir string) bool {
 func (m *Membership) removeNode(ctx context.Context, hosts []string) error {
 	switch {
 	case len(hosts) > 0 || m.Join || m.Replace != "":
-		return errors.New("--remove takes one node at a time, and cannot be used with --join or --replace")
+		return errors.New("--remove takes one node at a time, and cannot be used with extra arguments, --join or --replace")
 	case m.cluster == nil:
 		return errNoSite(m.Place.Dir)
 	}

@@ -89,7 +89,7 @@ func (a *Adoption) adoptOwn(e *export, item string) (done bool, err error) {
 	switch pair := e.Home.PairOf(e.Home.Name(item)); {
 	case isKey && bundle.IsMembership(key), item == path.Base(bundle.EtcdProxyEnv) && e.source[item] == "":
 	case isKey && key == "revocation-file" && exists:
-		return true, fmt.Errorf("move the revocation list to %s, and set revocation-file to that path", e.Home.Resolve(bundle.RevokedFile))
+		return true, fmt.Errorf("a custom revocation-file setting cannot be adopted: on the host, move the revocation list to %s, and set revocation-file to that path", e.Home.Resolve(bundle.RevokedFile))
 	case item == bundle.RevokedFile && exists:
 		list, err := revocation.Parse(data)
 		if err != nil {

@@ -116,7 +116,7 @@ func (m *Membership) addRestoreSteps(node Node) error {
 	if !m.adopted() {
 		m.note("warning: %s has only the default settings and permissions", node.fileName(firstBundle))
 	}
-	m.note("note: if %s still works, you can migrate it without losing writes:\n  1. undo this command, as shown below\n  2. add the new host with `leasehold init --join`, without --replace\n  3. run `leasehold init --remove %[1]s`", m.former.ID)
+	m.note("note: if %s still works, you can move the cluster to the new host without losing writes:\n  1. undo this command, as shown below\n  2. add the new host with `leasehold init --join`, without --replace\n  3. run `leasehold init --remove %[1]s`", m.former.ID)
 	m.note("to undo this while %s still has its data: %s", m.former.ID, m.undoCommand(saved))
 	m.plan.comment("%s was the only node, so these steps restore a backup. Name your backup file leases.backup. All writes since that backup are lost.", m.former.ID)
 	if !m.cluster.local(node) {

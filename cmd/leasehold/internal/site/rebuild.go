@@ -71,7 +71,7 @@ func (a *Adoption) rebuild(paths []string) (err error) {
 		at := slices.IndexFunc(paths, func(path string) bool { return filepath.Base(path) == node.fileName(hostExport) })
 		if at < 0 {
 			return fmt.Errorf("nothing was changed, because %s has not exported its settings\n"+
-				"run `leasehold config deliver` again. If the host is down, first rerun `leasehold init --adopt` without that host", node.API)
+				"run `leasehold config deliver` again. If the host is down, first rerun `leasehold init --adopt`, listing only the other hosts", node.API)
 		}
 		e, err := decodeExport(paths[at])
 		if err != nil {

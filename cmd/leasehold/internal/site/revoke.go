@@ -82,7 +82,7 @@ func (r *Revocation) revokeUser(user string) error {
 	own := slices.DeleteFunc(slices.Clone(r.known), func(c ca.Record) bool { return c.Kind() != revocation.User || c.Name() != user })
 	if len(own) == 0 && (!r.Force || r.KeepNewest) {
 		return fmt.Errorf("user %q has no recorded certificate, so nothing was changed\n"+
-			"check the name with `leasehold pki list`. If the certificate was issued by another tool, or by Leasehold v0.4.0 or earlier, add --force", user)
+			"check the name with `leasehold pki list`. If the certificate was issued by another tool, or by Leasehold v0.4.0 or earlier, add --force (without --keep-newest)", user)
 	}
 	entries := []revocation.Entry{{Kind: revocation.User, Name: user, Before: time.Now().Add(-ca.Backdated).Truncate(time.Second)}}
 	if r.KeepNewest {
@@ -105,7 +105,7 @@ func (r *Revocation) revokeOne(target string) error {
 	if !ok {
 		data, err := r.Out.Read(target)
 		if errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("%q is neither a file nor a SHA-256 fingerprint of 64 hex digits; for a user, specify --user", target)
+			return fmt.Errorf("%q is neither a file nor a SHA-256 fingerprint of 64 hex digits; to revoke a user's certificates by name, specify --user", target)
 		}
 		if err != nil {
 			return err

@@ -140,7 +140,7 @@ func (r *Rotation) checkOrder() error {
 	next := map[string]string{"": PhaseStart, PhaseStart: PhaseSwitch, PhaseSwitch: PhaseFinish}[last]
 	switch {
 	case r.phase != last && r.phase != next:
-		return fmt.Errorf("wrong rotation phase: the next phase is %q, so nothing was changed\nto install the files of the current phase again, run `leasehold config deliver`", next)
+		return fmt.Errorf("wrong rotation phase, so nothing was changed: the next phase is %q\nto install the files of the current phase again, run `leasehold config deliver`", next)
 	case last != "" && r.Place.CA.Cert+r.Place.PeerCA.Cert != "":
 		return errors.New("a CA rotation is in progress, and its new CAs cannot be changed; omit --ca-cert and --peer-ca-cert")
 	}

@@ -155,7 +155,7 @@ func (d builder) mergeSettings(node Node, files bundle.Files, offered map[string
 			case key == "id" || key == "revocation-file":
 				return nil, fmt.Errorf("%s: delete the key %s, which is set automatically", origin, key)
 			case id == "" && settings.Of(key).PerNode():
-				return nil, fmt.Errorf("%s: %s must differ between nodes; set it in %s", origin, key, d.source(node.ID, bundle.SettingsFile))
+				return nil, fmt.Errorf("%s: %s must differ between nodes, so it cannot be a shared setting; set it in %s", origin, key, d.source(node.ID, bundle.SettingsFile))
 			case layer.Value(key) == "":
 				merged.Delete(key)
 			default:

@@ -30,7 +30,7 @@ const (
 
 var (
 	takeoversDesc = prometheus.NewDesc("leasehold_lease_recent_takeovers",
-		"Takeovers (holder changes without a release) plus failed 'leasehold lock' commands, per Lease, in the last 30 minutes. Capped at 50. At most 20 Leases are listed. Counts below 3 are omitted (below 5 if the list overflows), as are servers' identity Leases.",
+		"Takeovers (holder changes without a release) plus failed 'leasehold lock' commands, per Lease, in the last 30 minutes. Capped at 50. At most 20 Leases are listed. A Lease needs a count of at least 3 to be listed, or at least 5 if more than 20 qualify. Servers' identity Leases are never listed.",
 		[]string{"lease"}, nil)
 	expiredDesc = prometheus.NewDesc("leasehold_recently_expired_leases",
 		"Leases that expired in the last 10 minutes, and are still expired or were taken over.", nil, nil)

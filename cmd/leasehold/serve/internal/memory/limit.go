@@ -26,7 +26,7 @@ func Adopt(logger hclog.Logger) Limit {
 		case err == nil:
 			limit = min(limit, bytes)
 		case !errors.Is(err, memlimit.ErrNoLimit) && !errors.Is(err, memlimit.ErrNoCgroup) && !errors.Is(err, memlimit.ErrCgroupsNotSupported):
-			logger.Warn("failed to read the cgroup memory limit; if there is one, set GOMEMLIMIT", "error", err)
+			logger.Warn("failed to read the cgroup memory limit; if this process has a memory limit, set GOMEMLIMIT", "error", err)
 		}
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {

@@ -149,7 +149,7 @@ func TestLockWarnsAboutAnotherFileOnlyIfItHasTheSameCA(t *testing.T) {
 	cas := newCAs(t)
 	t.Setenv("KUBECONFIG", write(t, cas, "cluster=1")+string(os.PathListSeparator)+write(t, cas, "node-2=2 node-3=3,ca=theirs"))
 	_, warning := lock(t, "")
-	assert.Contains(t, warning, `to "node-2" (the context is in another kubeconfig file; put all contexts in one file);`)
+	assert.Contains(t, warning, `to "node-2" (the context is in another kubeconfig file; put all contexts in one file).`)
 }
 
 func TestLoadConfigWarnsAfterAReload(t *testing.T) {
