@@ -129,14 +129,14 @@ func (c *Config) Validate() error {
 		}
 	}
 	require(c.ID != "", "the node ID is required")
-	require(c.Incarnation != "", "Incarnation is required")
-	require(c.Transport != nil, "Transport is required")
-	require(c.Listener != nil && c.Dial != nil, "Listener and Dial are required")
+	require(c.Incarnation != "", "Config.Incarnation (the data directory ID) is required")
+	require(c.Transport != nil, "Config.Transport is required")
+	require(c.Listener != nil && c.Dial != nil, "Config.Listener and Config.Dial are required")
 	hasStores := c.Logs != nil && c.Stable != nil && c.Snapshots != nil
 	require(hasStores != (c.Dir != ""), "set either Dir, or all of Logs, Stable and Snapshots")
-	require(c.Exit != nil, "Exit is required")
-	require(c.Logger != nil, "Logger is required")
-	require(len(c.Join) == 0 || c.JoinDial != nil, "Join requires JoinDial")
+	require(c.Exit != nil, "Config.Exit is required")
+	require(c.Logger != nil, "Config.Logger is required")
+	require(len(c.Join) == 0 || c.JoinDial != nil, "Config.Join requires Config.JoinDial")
 	if len(c.Initial) > 0 && len(c.Join) == 0 {
 		_, present := c.Initial[c.ID]
 		require(present, "node %q is not among the initial members", c.ID)

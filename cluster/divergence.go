@@ -105,8 +105,8 @@ func (p *peers) filterRPC(call raft.WithRPCHeader, currentTerm func() uint64) er
 		if req.Term >= currentTerm() && committedLog.Contradicts(req) {
 			p.markDiverged(from, "")
 		}
-		if req.Term >= currentTerm() && committedLog.Compare(raftnet.Previous(req)) == lineage.Conflict { // catching up is impossible, so stop abstaining
-			p.EndAbstention()
+		if req.Term >= currentTerm() && committedLog.Compare(raftnet.Previous(req)) == lineage.Conflict {
+			p.EndAbstention() // this node withholds its vote until it catches up, which it never can with a conflicting log, so let it vote again
 		}
 	case *raft.InstallSnapshotRequest:
 		// Only the sender knows whether its snapshot includes this node's committed entries, so ask it with a probe, which disconnects it on a conflict.

@@ -143,7 +143,7 @@ func authenticatedID(conn net.Conn) string {
 
 func (n *Node) identity(callerID string) identity {
 	known := ""
-	if n.isVoter(callerID) { // withhold the ID from a non-voter, so that it repeats its join, which may have been interrupted
+	if n.isVoter(callerID) { // only a voter gets its recorded data directory ID; without it, the caller joins again, which completes an interrupted join
 		known = n.incarnationOf(callerID)
 	}
 	return identity{

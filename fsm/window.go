@@ -97,7 +97,7 @@ func (w *window) compactToRevision(revision uint64) {
 }
 
 // compactToSize discards the oldest events until the rest take at most limit bytes. The result depends only on the sizes of the newest
-// events, so a machine that was restored with a shorter history discards the same events as the others.
+// events, so all replicas keep the same events, even one that restored a snapshot with less history.
 func (w *window) compactToSize(limit uint64) {
 	for w.bytes > limit {
 		events := w.eventsFrom(w.oldest + 1)

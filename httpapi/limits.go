@@ -42,7 +42,8 @@ const (
 	maxScrapes = 10
 	// A user with more than heavyUserThreshold concurrent requests (or watches) is a heavy user: even its cheap requests wait for a CPU seat.
 	heavyUserThreshold = 32
-	// maxRepeatedWrites limits the concurrent requests that propose more than one Raft command. As many again are reserved for users with few such requests.
+	// maxRepeatedWrites limits the concurrent requests that propose several Raft commands: a deletecollection, or a retry after a conflict.
+	// The same number of further places is reserved for users who have few such requests.
 	maxRepeatedWrites = 4
 )
 

@@ -23,7 +23,7 @@ const holdLimit = 5 * time.Second
 var (
 	errNotStarted = status.Error(codes.FailedPrecondition,
 		"the Leases are in the main etcd, and no migration is in progress: run `leasehold move start` before setting kube-apiserver's --etcd-servers-overrides. "+
-			"If you already migrated, Leasehold has lost its data: restore a backup, or see \"After a restore\" in docs/reference/live-migration.md")
+			"If you already migrated and did not roll back, Leasehold has lost its data: restore a backup, or see \"After a restore\" in docs/reference/live-migration.md")
 	errNoMain = status.Error(codes.FailedPrecondition, "the Leases are in the main etcd, and this node was started without --move-etcd-endpoints")
 )
 

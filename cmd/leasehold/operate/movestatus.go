@@ -20,7 +20,7 @@ var errMoveAlarm = errors.New("a migration alarm is active")
 
 // moveLegend explains the phases, and the ways in which a kube-apiserver writes.
 var moveLegend = map[string]string{
-	"Own": "Leasehold does not proxy to etcd", "Relay": "Leasehold proxies to etcd and keeps a copy", "Leaving": "rolling back to etcd", "Away": "only etcd has the Leases",
+	"Own": "before a migration or after its cutover: Leasehold serves only its own Leases", "Relay": "Leasehold proxies to etcd and keeps a copy", "Leaving": "rolling back to etcd", "Away": "only etcd has the Leases",
 	"relayed": "writes Leases through Leasehold", "direct": "writes Leases straight to etcd", "unseen": "no Lease write seen yet",
 }
 

@@ -63,7 +63,7 @@ Without a configuration file, use --from, --to, --id, --initial-cluster and --th
 modified.
 
 In that mode, stop all old members first. If --initial-cluster names only this node, the command checks that the old members are
-stopped. Start the node within an hour of running the command. The node repeats the check when it starts.
+stopped. Start the node within an hour of running the command. The node repeats the check at its first start.
 
 If --initial-cluster names several nodes, there is no such check. Start the other new members with
 empty data directories and the same --initial-cluster.`,

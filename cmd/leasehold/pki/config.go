@@ -106,7 +106,7 @@ If v0.4.0 or earlier created the cluster, also run it once after upgrading.
 Without arguments, the command only schedules the import, by writing deliver.sh in --dir. The next "leasehold config deliver" then fetches
 each host's files, imports them, and delivers the result. To cancel the import, delete deliver.sh.
 
-If a setting differs between hosts, the most common value is shared, and the others become per-node overrides. If permissions or
+A value that a majority of the hosts share applies to all nodes, and other values become per-node overrides. If permissions or
 credentials differ, or an edit conflicts with a change in --dir, nothing is imported until you choose a version with --prefer.`,
 		Example: `  # Import the edits from all hosts
   leasehold config adopt

@@ -40,7 +40,7 @@ func Files(path string) ([]string, error) {
 		files = append(files, name)
 	}
 	if len(files) > maxFiles {
-		return nil, fmt.Errorf("%s: more than %d files", path, maxFiles)
+		return nil, fmt.Errorf("%s exceeds the limit of %d files", path, maxFiles)
 	}
 	return files, nil
 }

@@ -192,7 +192,7 @@ func (p *Pod) Watch(ctx context.Context, node *cluster.Node) error {
 		}
 		if time.Since(surveyed) > surveyEvery {
 			if p.superseded(ctx, node) {
-				return errors.Join(errors.New("this node's cluster was replaced by a recovery or restore; joining the new cluster"), p.retire(replacedFile))
+				return errors.Join(errors.New("this node's cluster was replaced; joining the new cluster"), p.retire(replacedFile))
 			}
 			if p.joinsInstead && node.Summary().Role == "waiting" && !p.anyReady(ctx) {
 				return errors.New("the cluster lost its quorum before this node could join")

@@ -70,7 +70,7 @@ func (p *Pod) clearRetired() error {
 		}
 		if !durable.Exists(p.path(incarnationFile)) { // otherwise another version has put new data here
 			if err := p.clear(name); err != nil {
-				return fmt.Errorf("failed to move the previous data aside: %w", err)
+				return fmt.Errorf("failed to clear the previous data from the data directory: %w", err)
 			}
 		}
 		return errors.Join(os.RemoveAll(p.path(name)), durable.Dir(p.Dir))

@@ -61,7 +61,7 @@ func (m *Membership) addChangeSteps(added []Node) error {
 	if !m.adopted() {
 		kind = updateBundle // the adoption creates it
 		for _, node := range added {
-			m.note("warning: %s has only the default settings and permissions; `leasehold config deliver` installs %s instead", node.fileName(firstBundle), node.fileName(kind))
+			m.note("warning: %s contains the default settings and RBAC rules, without your changes; `leasehold config deliver` installs %s instead", node.fileName(firstBundle), node.fileName(kind))
 			m.plan.spent = append(m.plan.spent, node.fileName(firstBundle))
 		}
 	}
@@ -114,9 +114,9 @@ func (m *Membership) addRestoreSteps(node Node) error {
 		m.Out.Remove(stale)
 	}
 	if !m.adopted() {
-		m.note("warning: %s has only the default settings and permissions", node.fileName(firstBundle))
+		m.note("warning: %s contains the default settings and RBAC rules, without your changes", node.fileName(firstBundle))
 	}
-	m.note("note: if %s still works, you can move the cluster to the new host without losing writes:\n  1. undo this command, as shown below\n  2. add the new host with `leasehold init --join`, without --replace\n  3. run `leasehold init --remove %[1]s`", m.former.ID)
+	m.note("note: if %s still works, you can move the cluster to the new host without losing writes:\n  1. undo this command, as shown below\n  2. add the new host with `leasehold init --join`, without --replace, and run `leasehold config deliver`\n  3. run `leasehold init --remove %[1]s`, and run `leasehold config deliver` again", m.former.ID)
 	m.note("to undo this while %s still has its data: %s", m.former.ID, m.undoCommand(saved))
 	m.plan.comment("%s was the only node, so these steps restore a backup. Name your backup file leases.backup. All writes since that backup are lost.", m.former.ID)
 	if !m.cluster.local(node) {

@@ -63,7 +63,7 @@ func Rebundle(ctx context.Context, d *Dir, id string, join bool) error {
 	node.Joined = join || node.Joined
 	d.note("wrote %s, with the keys of node %s", node.fileName(firstBundle), node.ID)
 	if !d.adopted() {
-		d.note("warning: the bundle has only the default settings and permissions; to use the settings and permissions of the other hosts, run `leasehold config adopt` instead")
+		d.note("warning: the bundle contains the default settings and RBAC rules, without your changes; to use those of the other hosts, run `leasehold config adopt` instead")
 	}
 	starter{d, node.Joined, d.recallKubeadm("")}.addStartSteps(firstBundle, []Node{node})
 	return d.bundles().addBundles(firstBundle, node)
