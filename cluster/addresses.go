@@ -28,7 +28,6 @@ func newAddresses(initial map[string]string) *addresses {
 	return &addresses{initial: initial, advertised: make(map[string]string), reported: make(map[string]map[string]string)}
 }
 
-// setAdvertised records the address that an authenticated member advertises as its own.
 func (a *addresses) setAdvertised(id, address string) {
 	if address == "" {
 		return
@@ -38,7 +37,7 @@ func (a *addresses) setAdvertised(id, address string) {
 	a.advertised[id] = address
 }
 
-// setReported records the addresses of all members, as reported by the member whose ID is from.
+// setReported records the peer addresses of all members, as one member has reported them. The parameter from is that member's ID.
 func (a *addresses) setReported(from string, all map[string]string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -65,7 +64,7 @@ func (a *addresses) resolve(id string) []string {
 	if initial == a.placement.Ignored[id] {
 		initial = ""
 	}
-	// Most likely first. Config.Initial and the state machine follow the last known address, because both may be out of date.
+	// The stored address ranks above those from Config.Initial and the state machine, because those two may be out of date.
 	candidates := []string{a.advertised[id], a.stored[id], initial, fromStateMachine}
 	for _, from := range slices.Sorted(maps.Keys(a.reported)) {
 		candidates = append(candidates, a.reported[from][id])
@@ -118,7 +117,7 @@ func (a *addresses) known() map[string]string {
 			ids[string(server.ID)] = true
 		}
 	}
-	if len(ids) == 0 || n.admissionIndex.Load() != 0 { // the member list is missing or may be outdated, so add the stored and initial members
+	if len(ids) == 0 || n.admissionIndex.Load() != 0 { // the member list is empty, or may be outdated after a join, so add the stored and initial members
 		a.mu.Lock()
 		for _, source := range []map[string]string{a.stored, a.initial} {
 			for id := range source {
@@ -140,7 +139,6 @@ func (a *addresses) load(stable raft.StableStore) error {
 	return loadJSON(stable, raftstore.KeyAddresses, &a.stored)
 }
 
-// store writes the members' addresses to the stable store if they have changed.
 func (a *addresses) store(stable raft.StableStore, all map[string]string) error {
 	a.mu.Lock()
 	same := maps.Equal(a.stored, all)

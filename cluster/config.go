@@ -142,7 +142,7 @@ func (c *Config) Validate() error {
 		require(present, "node %q is not among the initial members", c.ID)
 	}
 	if lowest := lowestID(c.Initial); c.Seed != nil && lowest == "" {
-		require(false, "the data directory contains restored data, which starts a new cluster: set --initial-cluster")
+		require(false, "the data directory contains restored data, so this node must start a new cluster: set --initial-cluster")
 	} else if c.Seed != nil && lowest != c.ID {
 		require(false, "only %q forms the cluster, because it is the initial member with the lowest ID. Restore the data on %[1]q, not on %[2]q", lowest, c.ID)
 	}

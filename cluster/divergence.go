@@ -41,9 +41,9 @@ func (n *Node) fullCommittedLog() lineage.History {
 	return h
 }
 
-// compareCommittedLogs reports whether a peer's committed log conflicts with this node's, according to either node. A conflict disconnects
-// the peer, and a later match reconnects it. After a rollback past a membership change, both sides of a conflict can have a majority. So this
-// node also stops serving if the peer has a leader, and the peer's voter set differs from this node's and is at least as large.
+// compareCommittedLogs reports whether a peer's committed log conflicts with this node's, according to either node. A conflict disconnects the peer, and a
+// later match reconnects it. If members were reverted to before a membership change, each side of a conflict can have a majority of its own voter set. So on a
+// conflict, this node also suspends serving if the peer has a leader and a different voter set that is at least as large.
 func (p *peers) compareCommittedLogs(resp response) (conflict bool) {
 	relation := max(resp.Relation, p.node.fullCommittedLog().Compare(resp.Committed))
 	if relation == lineage.Conflict {
@@ -86,8 +86,8 @@ func (p *peers) checkMayVote() error {
 	return nil
 }
 
-// reportedLogEnd returns the last log entry. A recovery compares these entries to find the node with the newest log. A former leader that was reverted
-// to an older disk image returns its last applied entry instead, because the entries that it wrote after the revert may conflict with acknowledged ones.
+// reportedLogEnd returns the last log entry, which a recovery uses to find the node with the newest log. If this node was reverted to an older disk image as
+// leader and has not caught up, it returns its last applied entry instead, because entries written after the revert may conflict with acknowledged ones.
 func (p *peers) reportedLogEnd() (end lineage.Point, reverted bool) {
 	if end = logEnd(p.node.raft()); !p.Record().Abstains(end) {
 		return end, false
@@ -106,11 +106,12 @@ func (p *peers) filterRPC(call raft.WithRPCHeader, currentTerm func() uint64) er
 			p.markDiverged(from, "")
 		}
 		if req.Term >= currentTerm() && committedLog.Compare(raftnet.Previous(req)) == lineage.Conflict {
-			p.EndAbstention() // this node withholds its vote until it catches up, which it never can with a conflicting log, so let it vote again
+			// A node that has lost entries does not vote until it has caught up. This leader's log conflicts with ours, so we never will: vote again.
+			p.EndAbstention()
 		}
 	case *raft.InstallSnapshotRequest:
-		// Only the sender knows whether its snapshot includes this node's committed entries, so ask it with a probe, which disconnects it on a conflict.
-		// v0.3.1 and earlier cannot answer that, so skip them. They are recognized by an empty Process.
+		// Only the sender knows whether its snapshot includes this node's committed entries, so probe it. The probe disconnects the sender if the logs
+		// conflict. Versions up to v0.3.1, for which the field Process is empty, cannot compare logs, so they are not probed.
 		if sender := p.LastContact(from); committedLog.End.Index > 0 && sender.Process != "" {
 			ctx, cancel := context.WithTimeout(n.ctx, TimingOf(n.config.ElectionTimeout).Call) // the sender's RPC waits for this probe, so keep it short
 			n.prober.probe(ctx, from, sender.Incarnation, n.addresses.resolve(from))
@@ -144,7 +145,8 @@ func (p *peers) checkCandidate(candidate lineage.Point) error {
 
 const persistAppliedInterval = 100 * time.Millisecond
 
-// persistApplied periodically writes the applied index to the data directory, until ctx is done. A failed write only leaves the previous index there.
+// persistApplied periodically writes the applied index to the data directory, until ctx is done. After a restart, that index tells this node which entries are
+// committed. A failed write is tolerated, because the previous index is still a valid lower bound.
 func (n *Node) persistApplied(ctx context.Context) {
 	for stored := n.appliedAtStart.Index; ; {
 		stopping := n.machine.WaitIndex(ctx, stored+1) != nil || ctx.Err() != nil
@@ -189,7 +191,7 @@ func (t *filteringTransport) AppendEntries(id raft.ServerID, to raft.ServerAddre
 	previousAck := t.acked[id]
 	t.mu.Unlock()
 	if err := t.Inner.AppendEntries(id, to, req, resp); err != nil {
-		if raftnet.Disputed(err) { // the follower has a different entry at the same index and term; report it, as probes compare only committed entries
+		if raftnet.Disputed(err) { // the follower has a different entry at the same index and term; probes miss this, as they compare only committed entries
 			t.node.peers.Obstacle.Set(fmt.Errorf("%s says: %w. If this persists, see \"After a revert to a disk image\" in docs/reference/disk-images.md", id, err))
 		}
 		return err

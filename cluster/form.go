@@ -60,7 +60,7 @@ func (n *Node) bootstrapOrJoin(ctx context.Context) error {
 		incarnations, alreadyMember, err := n.surveyInitialMembers(ctx)
 		if errors.Is(err, errFormerClusterData) {
 			if membershipErr := n.askWhetherMember(ctx); errors.Is(membershipErr, ErrWiped) {
-				return fmt.Errorf("the cluster from before the restore still has a quorum. To continue the restore, stop all its nodes and start them with new data directories. To keep that cluster, resolve this error: %w", membershipErr)
+				return fmt.Errorf("the cluster from before the restore still has a quorum. To continue the restore, stop all nodes of that old cluster and start them with new data directories. To keep the old cluster instead, resolve this error: %w", membershipErr)
 			}
 		}
 		if errors.Is(err, errIncarnationRejected) {
@@ -268,14 +268,14 @@ func (n *Node) commitInitialMembers(ctx context.Context) error {
 	}
 	if incarnations[n.config.ID] == "" {
 		if len(n.config.Initial) == 0 {
-			return errors.New("the cluster's first startup did not finish recording its members: set --initial-cluster to the original members")
+			return errors.New("the cluster did not finish recording its members when it first started: set --initial-cluster to the original members")
 		}
 		peerInfo, err := n.client.identity(ctx, n.config.initialIDs()[0])
 		if err != nil {
 			return err
 		}
 		if incarnations = peerInfo.Forming; incarnations == nil {
-			return errors.New("the cluster's first startup did not finish recording its members, and the node that formed the cluster no longer has the list")
+			return errors.New("failed to record the cluster's initial members: the first startup did not finish, and the node that bootstrapped the cluster no longer has the member list")
 		}
 	}
 	_, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpForm, Incarnations: incarnations})

@@ -29,7 +29,7 @@ type hello struct {
 	Directory   string `json:"directory,omitempty"` // the data directory ID that the sender expects the receiver to have
 	Address     string `json:"address,omitempty"`   // the sender's peer address
 	Refusal     string `json:"refusal,omitempty"`   // only in the response: why the connection is rejected
-	Wiped       bool   `json:"wiped,omitempty"`     // only in the response: rejected because the caller's ID is registered with a different data directory
+	Wiped       bool   `json:"wiped,omitempty"`     // only in the response: the caller is rejected because its ID is registered with another data directory
 }
 
 const helloVersion = 1
@@ -46,14 +46,14 @@ func (n *Node) hello(peer string) hello {
 	}
 }
 
-// identity is the response to kindIdentity. It describes the responding node, and what that node knows about the caller.
+// identity is the response to the kindIdentity RPC. It describes the responding node, and what that node knows about the caller.
 type identity struct {
 	ID          string `json:"id"`
 	Incarnation string `json:"incarnation"`
 	Empty       bool   `json:"empty"`              // the responder's data directory belongs to no cluster
 	Formed      bool   `json:"formed"`             // the responder's state machine lists the responder as a member
 	Restored    bool   `json:"restored,omitempty"` // the responder is about to bootstrap a cluster from a restored state
-	Known       string `json:"known"`              // the ID of the caller's data directory according to the responder, or ""
+	Known       string `json:"known"`              // the data directory ID that the responder has on record for the caller; empty unless the caller is a voter
 
 	Forming map[string]string `json:"forming,omitempty"` // if the responder bootstrapped the cluster, the initial members' data directory IDs by node ID
 
@@ -111,7 +111,7 @@ func (g helloExchanger) Greet(conn net.Conn, payload []byte) (peer string, resp 
 	case peerHello.Version != helloVersion:
 		rejection = fmt.Errorf("unsupported protocol version %d", peerHello.Version)
 	case authenticatedID(conn) != "" && authenticatedID(conn) != peerHello.ID:
-		rejection = fmt.Errorf("the caller's peer certificate is for node %s, which differs from the node ID that the caller sent", authenticatedID(conn))
+		rejection = fmt.Errorf("the caller's peer certificate is for node %s, but the caller sent a different node ID", authenticatedID(conn))
 	case peerHello.Peer != g.node.config.ID:
 		rejection = fmt.Errorf("this is node %s, not %s", g.node.config.ID, peerHello.Peer)
 	default:
@@ -143,7 +143,7 @@ func authenticatedID(conn net.Conn) string {
 
 func (n *Node) identity(callerID string) identity {
 	known := ""
-	if n.isVoter(callerID) { // only a voter gets its recorded data directory ID; without it, the caller joins again, which completes an interrupted join
+	if n.isVoter(callerID) { // a non-voter is told no data directory ID, so it sends its join request again, which completes an interrupted join
 		known = n.incarnationOf(callerID)
 	}
 	return identity{
@@ -177,8 +177,8 @@ func encodeJSON(v any) []byte {
 	return data
 }
 
-// bootstrapRecord has the data directory IDs (incarnations) of all initial members. The bootstrapping member persists them before it creates the
-// cluster, and reuses them after a crash. It cannot rely on asking again: that works only while no member has started Raft.
+// bootstrapRecord has the data directory IDs (incarnations) of all initial members. The bootstrapping member persists them before it creates the cluster, and
+// reuses them after a crash, because it can collect them from the other members only while none of those has started Raft.
 type bootstrapRecord struct {
 	mu           sync.Mutex // guards incarnations
 	incarnations map[string]string
@@ -191,8 +191,8 @@ func (f *bootstrapRecord) known() map[string]string {
 	return f.incarnations
 }
 
-// recordRejectingMember creates datadir.MembersFile, unless it exists, and lists in it a member that has kept this node from starting.
-// If the data directory is otherwise empty, `leasehold repair` needs this file to identify the cluster that this node belongs to.
+// recordRejectingMember records a member whose cluster expects this node to have a different data directory. It writes datadir.MembersFile, unless that file
+// exists. If the data directory is otherwise empty, `leasehold repair` needs the file to identify this node's cluster.
 func (n *Node) recordRejectingMember(memberID, incarnation string) {
 	if n.config.Dir == "" || incarnation == "" || durable.Exists(filepath.Join(n.config.Dir, datadir.MembersFile)) {
 		return

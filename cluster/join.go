@@ -43,8 +43,8 @@ func (n *Node) joinCluster(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("%s: %w", address, err))
 		}
 		if n.joinAddressesDropped {
-			errs = append(errs, errors.New("the other addresses in --join are ignored, because this node has already asked one cluster to add it. "+
-				"To use the other addresses, remove this node from that cluster's members (if listed), and start the node with a new, empty data directory"))
+			errs = append(errs, errors.New("the other addresses in --join are ignored, because this node has already asked to join a cluster. "+
+				"To use those addresses, first remove this node from that cluster, if it is listed as a member. Then start the node with a new, empty data directory"))
 		}
 		err := fmt.Errorf("waiting to join: %w", errors.Join(errs...))
 		if err.Error() != lastLogged {

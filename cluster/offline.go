@@ -23,8 +23,8 @@ var (
 	ErrNoCluster = datadir.ErrNoCluster
 )
 
-// Inspect checks that node id could start with the existing data directory dir. It reads the same files as a starting node, and changes nothing. If a process
-// is using the directory, inUse is true, and the snapshots and log are not checked.
+// Inspect checks that the node with the given ID could start with the existing data directory dir. It reads the same files as a starting node, and changes
+// nothing. If a process is using the directory, inUse is true, and the snapshots and log are not checked.
 func Inspect(dir, id string) (inUse bool, err error) { return datadir.Inspect(dir, id) }
 
 // InUse reports whether a process has locked a data directory. It briefly takes the lock itself, which is harmless because a starting node retries.
@@ -33,7 +33,7 @@ func InUse(dir string) (bool, error) { return datadir.InUse(dir) }
 // IncarnationOf returns the incarnation (the random ID) of a data directory that contains data.
 func IncarnationOf(dir string) (string, error) { return datadir.IncarnationOf(dir) }
 
-// Restore prepares the data directory of a node that will bootstrap a new cluster from state, at revision. That revision must be higher
+// Restore prepares the data directory of a node that will bootstrap a new cluster with the given state and first revision. That revision must be higher
 // than any that a client of the former cluster may have seen. The node must be the initial member with the lowest ID; the other members
 // start empty. The directory must be missing or empty, and is unchanged after an error.
 func Restore(dir, id string, initial map[string]string, state *fsm.State, revision uint64, manifest backup.Manifest) error {
@@ -62,12 +62,12 @@ func Salvage(dir string, logger hclog.Logger) (*fsm.State, error) {
 
 type repair = datadir.Repair
 
-// Repair is a repair in progress, and holds the lock on a stopped node's data directory. BeginRepair diagnoses the directory, and Empty moves its contents
-// aside, so that the node rejoins as a new member at its next start. Empty is safe only after the cluster has removed the node, because the node forgets votes
-// and log acknowledgements on which the other members may rely.
+// Repair is a repair in progress, and holds the lock on a stopped node's data directory. BeginRepair diagnoses the directory. The method Empty then moves
+// its contents aside, so that the node rejoins as a new member at its next start. Calling Empty is safe only after the cluster has removed the node,
+// because the node forgets votes and log acknowledgements on which the other members may rely.
 type Repair struct{ *repair }
 
-// BeginRepair locks and diagnoses the existing data directory of node id. It changes no more than starting the node would. It returns
+// BeginRepair locks and diagnoses the given node's existing data directory. It changes no more than starting the node would. It returns
 // ErrSound if no repair is needed. It also fails if the directory is in use or was prepared for another operation, and on file system errors.
 func BeginRepair(dir, id string, logger hclog.Logger) (*Repair, error) {
 	r, err := datadir.BeginRepair(dir, id, logger)
@@ -77,8 +77,8 @@ func BeginRepair(dir, id string, logger hclog.Logger) (*Repair, error) {
 	return &Repair{r}, nil
 }
 
-// BelongsTo returns nil if the directory belongs to the cluster with these members, which means that at least one member has the data directory ID that the
-// directory records for it. Matching node IDs prove nothing, because many clusters have an n1. It fails with ErrOtherCluster or ErrNoCluster.
+// BelongsTo returns nil if the directory belongs to the cluster with the given members, and ErrOtherCluster or ErrNoCluster if not. At least one member must
+// have the incarnation (data directory ID) that the directory has on record for it. Node IDs alone prove nothing, because many clusters have a node "n1".
 func (r *Repair) BelongsTo(members []MemberStatus) error {
 	return r.repair.BelongsTo(incarnations(members))
 }
@@ -86,7 +86,8 @@ func (r *Repair) BelongsTo(members []MemberStatus) error {
 // Empty moves the directory's contents to a new subdirectory, and returns its path ("" if there was nothing to move). The cluster must
 // already have removed the node. After an error, start over with BeginRepair.
 //
-// At its next start the node joins through the addresses in join, and stays a non-voter if nonvoter is set. members is saved for later BelongsTo calls.
+// At its next start, the node joins through the addresses in the parameter join, and stays a non-voter if nonvoter is true. The member list is saved
+// in the directory, so that a later repair can still call BelongsTo.
 func (r *Repair) Empty(join []string, nonvoter bool, members []MemberStatus, now time.Time) (movedTo string, err error) {
 	return r.repair.Empty(join, nonvoter, incarnations(members), now)
 }

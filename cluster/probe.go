@@ -20,19 +20,19 @@ type prober struct {
 	node *Node
 
 	mu               sync.Mutex           // guards what follows
-	suspendingProbes map[string]query     // by sender ID: the incoming probes that made this node suspend serving
-	otherClusterSeen map[string]time.Time // by address: when watchFormerAddresses last found another cluster there
+	suspendingProbes map[string]query     // probes that revealed a rival cluster or a log conflict, and so stopped this node serving; keyed by sender ID
+	otherClusterSeen map[string]time.Time // maps a former member's address to the time when watchFormerAddresses last found another cluster there
 }
 
 const contactInterval = time.Second
 
-// probeTimeout is how long a probe waits before it treats a host as down. That verdict may let this node bootstrap a cluster or take over the host's role, so
+// probeTimeout is how long a probe waits before it treats a host as down. This node may then bootstrap a cluster or act as the member that ran on that host, so
 // the timeout must be long enough for a host that is merely busy. It equals the peer port's handshake timeout.
 const probeTimeout = 5 * time.Second
 
-// contactMembers periodically probes members and exchanges peer addresses with them, until ctx is done. It contacts all members while this
-// node is not ready, or is the leader and has an unresponsive member. Otherwise it contacts only members that it has not probed yet or
-// whose log conflicts with its own. Rounds overlap, so that an unresponsive host delays no other call.
+// contactMembers periodically probes members and fetches the peer addresses that they know, until ctx is done. It contacts all members while this node has no
+// leader, is not ready, or is the leader and has an unresponsive member. At other times it contacts only the members that it has not probed yet or whose log
+// conflicts with its own. A round does not wait for the previous one, so that an unresponsive host delays no other call.
 func (p *prober) contactMembers(ctx context.Context) {
 	n := p.node
 	for {
@@ -69,7 +69,6 @@ func (p *prober) hasUnresponsiveMember() bool {
 	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return !responding[s.ID] })
 }
 
-// contactMember probes one member, and fetches the peer addresses that the member knows.
 func (p *prober) contactMember(ctx context.Context, id string) {
 	n := p.node
 	var wg sync.WaitGroup
@@ -86,8 +85,8 @@ func (p *prober) contactMember(ctx context.Context, id string) {
 	}
 }
 
-// verifyProcess rejects a connecting process if its log conflicts with this node's, or if it is a clone: another process with the same data directory ID runs
-// at the known address of member id. If the check outlasts the caller's handshake timeout, its result applies to the caller's next connection.
+// verifyProcess rejects a caller if its log conflicts with this node's, or if it is a clone: another process with the same data directory ID runs at the known
+// address of member id. The caller's handshake may time out during the probe; the result then applies to its next connection.
 func (p *prober) verifyProcess(id string, caller peerport.Introduction) error {
 	n, ctx := p.node, p.node.ctx
 	if caller.Process != "" && n.raft() != nil && n.peers.LastContact(id).Process != caller.Process {
@@ -105,8 +104,8 @@ func (p *prober) verifyProcess(id string, caller peerport.Introduction) error {
 	return n.peers.DivergedFrom(id)
 }
 
-// probe looks for the node with this node ID and data directory ID (incarnation) at the addresses, and compares its committed log with the
-// local one. It returns the node's response and address, or "" if the node was not found.
+// probe looks for the node that has the given id and incarnation (data directory ID) at the addresses, and compares that node's committed log with the local
+// one. It returns that node's response and address. The address is empty if the node was not found.
 func (p *prober) probe(ctx context.Context, id, incarnation string, addresses []string) (response, string) {
 	n := p.node
 	req := n.newQuery(purposeProbe)
@@ -114,7 +113,8 @@ func (p *prober) probe(ctx context.Context, id, incarnation string, addresses []
 	resp, address := p.locate(ctx, id, incarnation, addresses, req)
 	if address == "" {
 		if n.inConfiguration(id) {
-			// resp is from addresses[0], the member's most likely address. The older addresses are not checked, because a test restore may be using one.
+			// Another node may have responded at addresses[0], the member's most likely address. Stop serving if that node's cluster has replaced ours.
+			// Responses from the member's older addresses do not count, because a cluster that was restored only as a test may run there.
 			n.peers.stopIfReplacedBy(resp)
 		}
 		// If the member's certificate is revoked, its response cannot be trusted. Ask it to probe this node and compare the logs itself.
@@ -135,8 +135,8 @@ func (p *prober) probe(ctx context.Context, id, incarnation string, addresses []
 	return resp, address
 }
 
-// locate probes the addresses, and returns the response and address of the node with this node ID and data directory ID. If that node is
-// not found, it returns the response from addresses[0], if any, and "".
+// locate sends req to the addresses, and returns the response and address of the node that has the given id and incarnation. If there is no such node, the
+// address is empty, and the response is that of any other node at addresses[0], so that the caller can see who runs there now.
 func (p *prober) locate(ctx context.Context, id, incarnation string, addresses []string, req query) (otherNodeResp response, _ string) {
 	if incarnation == "" {
 		return otherNodeResp, ""
@@ -185,7 +185,8 @@ func (p *prober) askAll(ctx context.Context, addresses []string, req query) iter
 	}
 }
 
-// handleProbe acts on an incoming probe in two cases: the sender belongs to another cluster and lists this node as a member, or it reports a log conflict.
+// handleProbe acts on an incoming probe in two cases. If the sender belongs to another cluster and lists this node as a member, handleClaim decides whether
+// this node must stop. If the sender reports a log conflict, this node verifies the report by probing the sender.
 func (p *prober) handleProbe(ctx context.Context, req query) {
 	n := p.node
 	switch caller := req.introduction(); {

@@ -31,12 +31,13 @@ const (
 	purposeReportConflict                      // to report a log conflict, which the receiver should verify with a probe of its own
 )
 
-// purposeFlags encodes a queryPurpose on the wire. No flag set means a join. v0.3.1 and earlier ignore Probe and CallBack; v0.3.0 and earlier, Unbound too.
+// purposeFlags encodes a queryPurpose on the wire. If no flag is set, the query is a join. Versions up to v0.3.1 ignore the flags Probe and CallBack. Versions
+// up to v0.3.0 also ignore the flag Unbound.
 type purposeFlags struct {
-	Only     bool `json:"only,omitempty"`     // only check the membership or probe; do not join
-	Unbound  bool `json:"unbound,omitempty"`  // dry run of a join: the sender has not persisted its join addresses yet
+	Only     bool `json:"only,omitempty"`     // the query is only a membership check or a probe, not a join
+	Unbound  bool `json:"unbound,omitempty"`  // the query is a dry run of a join, because the sender has not persisted its join addresses yet
 	Probe    bool `json:"probe,omitempty"`    // the receiver should describe itself
-	CallBack bool `json:"callBack,omitempty"` // with Probe: the receiver should probe the sender in return
+	CallBack bool `json:"callBack,omitempty"` // the receiver should probe the sender in return; valid only if the flag Probe is set
 }
 
 func (p queryPurpose) flags() purposeFlags {
@@ -87,7 +88,7 @@ func (q query) introduction() peerport.Introduction {
 type response struct {
 	ID          string            `json:"id"`                    // the responder's node ID
 	Incarnation string            `json:"incarnation,omitempty"` // the ID of the responder's data directory
-	Revision    uint64            `json:"revision,omitempty"`    // the responder's current revision, which v0.3.1 and earlier use instead of Committed
+	Revision    uint64            `json:"revision,omitempty"`    // the responder's revision; shows how current it is if it sends no Committed (up to v0.3.1)
 	Addresses   map[string]string `json:"addresses,omitempty"`   // after a successful join: the members' peer addresses
 	Admission   uint64            `json:"admission,omitempty"`   // log index that a joining nonvoter must reach before it may campaign; added after v0.3.0
 	Refusal     string            `json:"refusal,omitempty"`     // the error message, if the query was rejected
@@ -102,16 +103,16 @@ type response struct {
 	Voters    []string         `json:"voters,omitempty"`   // the Raft addresses of the responder's voters; empty if it knows no leader
 
 	// Versions up to v0.4.0 do not send the fields below.
-	LogEnd     lineage.Point `json:"logEnd,omitzero"`      // the last log entry, committed or not; the last applied entry if Reverted is set
+	LogEnd     lineage.Point `json:"logEnd,omitzero"`      // the last log entry, committed or not; if the field Reverted is set, the last applied entry
 	Since      uint64        `json:"since,omitempty"`      // the cluster's first revision, if a restore or recovery created it
 	Replaces   []string      `json:"replaces,omitempty"`   // IDs of the clusters that the restore or recovery replaced
 	Started    int64         `json:"started,omitempty"`    // start time of a restored or recovered single-node cluster, in Unix microseconds
 	ReplacedBy string        `json:"replacedBy,omitempty"` // ID of the cluster that has replaced the responder's, if any
 	Reverted   bool          `json:"reverted,omitempty"`   // the responder has lost log entries that it wrote as leader, as after a VM snapshot revert
-	Suspends   bool          `json:"suspends,omitempty"`   // the responder bootstrapped alone, and stops serving if another cluster lists it as a member
+	Suspends   bool          `json:"suspends,omitempty"`   // the responder would suspend serving if another cluster listed it as a member; see handleClaim
 	Revoked    string        `json:"revoked,omitempty"`    // why the responder considers the sender's certificate revoked; empty if it does not
 
-	// untrusted has the actual response if the responder's certificate is revoked. All other fields are then empty, as if it had not responded.
+	// If the responder's certificate is revoked, the field untrusted holds its response, and all other fields are empty, as if it had not responded.
 	untrusted *response
 }
 
@@ -122,7 +123,6 @@ func (r response) generation() trust.Generation {
 // hasLeader reports whether the responder knows a leader, and its cluster has not been replaced.
 func (r response) hasLeader() bool { return len(r.Voters) > 0 && r.ReplacedBy == "" }
 
-// revocationErr returns the error for a response that says that this node's certificate is revoked.
 func (r response) revocationErr() error {
 	return fmt.Errorf("%s rejects this node: %s", r.ID, r.Revoked)
 }
@@ -170,7 +170,7 @@ func (q query) send(ctx context.Context, dial func(context.Context, string) (net
 		return response{untrusted: new(resp)}, err
 	}
 	if resp.Process == "" && strings.Contains(resp.Refusal, "not applied") {
-		resp.Code = "" // ignore the code: v0.3.1 and earlier (which send no Process) set one even if they only failed to reach the leader
+		resp.Code = "" // versions up to v0.3.1, which send no Process field, set an error code even if they only failed to reach the leader, so ignore it
 	}
 	if resp.Refusal != "" {
 		return resp, rejectionError{resp.ID + " says: " + resp.Refusal, errorsByCode[resp.Code]}
@@ -186,7 +186,6 @@ func authenticatedNames(conn net.Conn) []string {
 	return nil
 }
 
-// acceptQueries responds to queries until the listener is closed.
 func (n *Node) acceptQueries() {
 	validSlots, revokedSlots := make(chan struct{}, maxConcurrentQueries), make(chan struct{}, maxConcurrentQueries)
 	failureLog := quietlog.NewRefusals(n.logger, "failed to respond to a join request or probe")

@@ -65,7 +65,7 @@ func (n *Node) Serving() <-chan struct{} {
 
 const (
 	readyMessage    = "ready"
-	notReadyMessage = "not ready: clients are sent to other nodes until this one reaches a majority; check that the other nodes are running and reachable"
+	notReadyMessage = "not ready: clients are sent to other nodes until this one reaches a majority of the members; check that the other nodes are running and reachable"
 )
 
 // run keeps the readiness up to date until ctx is done, and logs when it changes.

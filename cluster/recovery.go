@@ -19,23 +19,23 @@ import (
 
 // Recovery prepares a stopped node's data directory to start a new cluster from a backup or a surviving node's data, or to join such a cluster.
 type Recovery struct {
-	// Node is the stopped node's configuration, and must have ID, Dir, Initial and Logger. Node.Join may list more addresses of the old
-	// cluster's members. InPlace and Rejoin also use Revoked, DialPeer, Certificate and Roots.
+	// Node is the stopped node's configuration. Its fields ID, Dir, Initial and Logger are required. Node.Join may add addresses at which to look for
+	// the old cluster's members. An in-place recovery and the method Rejoin also use Node's TLS and dialing fields (Certificate, Roots, Revoked, DialPeer).
 	Node Directory
 	// InPlace reuses the node's directory: the old data is moved aside, and the node starts a single-node cluster. If InPlace is false, the
 	// directory must be missing or empty, and the node must be the initial member with the lowest ID.
 	InPlace bool
-	// Force continues even if responses from the old cluster's members show that writes could be lost. Without InPlace, Force also means that
-	// the old members are not queried at all.
+	// Force makes the recovery continue even if responses from the old cluster's members show that writes could be lost. If the field InPlace is
+	// false, a forced recovery does not query the old members at all.
 	Force bool
 	// RevisionBump is added to the recovered revision. If it is 0, the new cluster's first revision is its start time, in Unix microseconds.
 	RevisionBump uint64
-	// Source is a data directory that FromData reads instead of the node's own. It applies only with InPlace.
+	// Source is a data directory that the method FromData reads instead of the node's own. It is ignored unless the field InPlace is set.
 	Source string
 	// Abandon makes Rejoin discard a restored or recovered cluster, and return the node to the old cluster. If the old cluster still lists
 	// the node as a member, the caller must remove that member before the node can join.
 	Abandon bool
-	// Members optionally lists the old cluster's members, to identify it. With Abandon, one of them must report that its cluster has a quorum.
+	// Members optionally identifies the old cluster by its members. If the field Abandon is set, one of them must report that its cluster has a quorum.
 	Members []MemberStatus
 	// Check makes Rejoin a dry run. If the node is running, the dry run takes peer addresses only from Node, not from the data directory.
 	Check bool
@@ -48,8 +48,8 @@ type RecoveryResult struct {
 	Notes    []string // warnings to show to the operator
 }
 
-// FromData prepares a new cluster from a surviving node's data directory dir, to replace that node's cluster. With InPlace, it ignores dir
-// and reads Source or the node's own directory. Errors that Force would override wrap ErrRefused.
+// FromData prepares a new cluster from a surviving node's data directory dir, to replace that node's cluster. If r.InPlace is set, it ignores dir
+// and reads r.Source, or by default the node's own directory. An error wraps ErrRefused if setting r.Force would override it.
 func (r Recovery) FromData(ctx context.Context, dir string, manifest backup.Manifest) (RecoveryResult, error) {
 	if r.InPlace {
 		return r.prepareInPlace(ctx, nil, manifest)
@@ -75,11 +75,11 @@ func (r Recovery) salvage(dir string) (datadir.Contents, error) {
 	return data, err
 }
 
-// checksOldMembersAtStart reports whether a node recovered without InPlace must verify at its first start that the old cluster is not serving.
+// checksOldMembersAtStart reports whether a node recovered into an empty directory must verify at its first start that the old cluster is not serving.
 func (r Recovery) checksOldMembersAtStart() bool { return len(r.Node.Initial) == 1 && !r.Force }
 
-// FromBackup prepares a new cluster from a backup. Old nodes stop when they reach the new cluster only if it records that it replaces theirs,
-// which requires InPlace or Node.Join. Errors that Force would override wrap ErrRefused.
+// FromBackup prepares a new cluster from a backup. Old nodes that reach the new cluster stop only if it has a record that it replaces their cluster.
+// That record is written only if r.InPlace or r.Node.Join is set. An error wraps ErrRefused if setting r.Force would override it.
 func (r Recovery) FromBackup(ctx context.Context, state *fsm.State, manifest backup.Manifest) (RecoveryResult, error) {
 	if !r.InPlace {
 		var o recoveryOrigin
@@ -117,7 +117,7 @@ func (r Recovery) prepareNewDirectory(ctx context.Context, state *fsm.State, o r
 const unknownClusterWarning = "neither the backup nor the data directory identifies the old cluster, so the old nodes will not stop by themselves. Do not start an old node until you have run `leasehold repair` on it"
 
 // prepareInPlace checks that the old cluster has stopped and that no writes would be lost, moves the node's data aside, and prepares the
-// directory to start a single-node cluster. state comes from a backup, or is nil to recover from Source or the node's own data.
+// directory to start a single-node cluster. The parameter state holds a backup's state. If it is nil, the data comes from r.Source or the node's directory.
 func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest backup.Manifest) (result RecoveryResult, err error) {
 	source, node := datadir.Contents{}, r.Node
 	if state == nil && r.Source != "" {
@@ -164,7 +164,7 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 		backupAncestry := cmp.Or(manifest.Ancestry, manifest.Cluster)
 		directoryAncestry := distinct(append(trust.Ancestry(replacedClusters...), replacedClusters[0].BackupID)...)
 		directoryAncestry = slices.DeleteFunc(directoryAncestry, func(id string) bool { return id == trust.Unidentified })
-		// Set Blind if the directory belongs neither to the backup's cluster nor to one related to it by a restore or recovery. The directory's
+		// Set o.Blind if the directory belongs neither to the backup's cluster nor to one related to it by a restore or recovery. The directory's
 		// member list then says nothing about where the backup's cluster may still be running.
 		o.Blind = o.Blind || !slices.ContainsFunc(strings.Split(backupAncestry, ","), func(id string) bool { return slices.Contains(directoryAncestry, id) })
 		clusterIDKnown = manifest.Ancestry != "" || !o.Blind && dir.Cluster != ""
@@ -183,19 +183,19 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 	}
 	o.Replaces = trust.Ancestry(replacedClusters...)
 	for _, other := range survey.responses {
-		// Record each responder's cluster as replaced, unless an old member bootstrapped it after losing its data. Such a member would never
-		// notice that it was replaced, so it must be suspended instead.
+		// Record each responder's cluster as replaced, so that it stops when it finds the new cluster. The exception is a cluster that an old member
+		// bootstrapped after losing its data. It would never notice that it was replaced, so probeFormerMembers makes it suspend serving instead.
 		if highestRevision = max(highestRevision, other.Revision); !o.looksLikeWipedMember(other.response, o.Place) {
 			replacedClusters = append(replacedClusters, trust.Generation{Replaces: []string{other.Cluster}})
 		}
 	}
 	if r.Force && dir.Claimant != "" {
-		notes = append(notes, "safety check ignored because of --force: node "+dir.Claimant+" belongs to another cluster. This node found that cluster at its last start, and refused to start a second one. Both clusters may now serve the same Leases. If this recovery is not a test, stop the other cluster's nodes")
+		notes = append(notes, "safety check ignored because of --force: node "+dir.Claimant+" belongs to another cluster. When this node last started, it detected that cluster and refused to create a competing one. Both clusters may now serve the same Leases. If this recovery is not a test, stop the other cluster's nodes")
 	}
 	needsForce := safetyErr != nil || o.Blind || dir.Claimant != "" || dir.Prepared && previousOrigin.Forced
 	o.Replaces, o.Forced = trust.Ancestry(replacedClusters...), r.Force && needsForce
 	if o.Original = survey.findOriginalNode(o.Replaces); o.Original != "" {
-		notes = append(notes, "the data directory is a copy of the node that serves at "+o.Original+". If you start this node at an address that no member has used, it runs as a drill (a test that does not replace the original cluster)")
+		notes = append(notes, "the data directory is a copy of the node that serves at "+o.Original+". If you start this node at an address that no member has used, it runs as a drill: the recovery is only a test, and does not replace the original cluster")
 	}
 
 	if result, err = r.chooseRevision(state, highestRevision, manifest.Saved, now); err != nil {
@@ -209,10 +209,11 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 }
 
 // checkSourceLosesNoWrites returns each reason why recovering from the --from directory (source) could lose writes that exist in the node's
-// own directory (dir) or on other nodes. It also fails if source and dir may be from different clusters. If dir.Prepared is set, the caller must
-// first set dir.Cluster and dir.LogEnd to those of the data that the earlier recovery used. A zero dir.LogEnd then means that it used a backup.
+// own directory (dir) or on other nodes. It also fails if the two directories may be from different clusters.
+// If dir holds an earlier recovery that never started (dir.Prepared), the caller must first set dir.Cluster and dir.LogEnd from the data that this
+// earlier recovery used. If that data was a backup, dir.LogEnd is zero.
 func (r Recovery) checkSourceLosesNoWrites(source datadir.Contents, dir *datadir.Replacement, survey memberSurvey) error {
-	clusterIDUncertain := dir.Prepared && slices.Contains(originOf(dir.State).Replaces, trust.Unidentified) // dir.Cluster may then name an older cluster
+	clusterIDUncertain := dir.Prepared && slices.Contains(originOf(dir.State).Replaces, trust.Unidentified) // if true, dir.Cluster may name an older cluster
 	sameCluster, dirIsEmpty := source.Cluster != "" && source.Cluster == dir.Cluster && !clusterIDUncertain, dir.State == nil && dir.Cluster == ""
 	if sameCluster {
 		source.ReplacedBy = cmp.Or(source.ReplacedBy, dir.ReplacedBy)
@@ -231,9 +232,9 @@ func (r Recovery) checkSourceLosesNoWrites(source datadir.Contents, dir *datadir
 	case !sameCluster && !dirIsEmpty:
 		ownDataErr = errors.New("the data in the --from directory may belong to another cluster, so the recovery could lose writes stored on this node")
 	case dirIsEmpty && !r.sharesAddressWith(source):
-		ownDataErr = errors.New("the --from directory may belong to another cluster: none of the member addresses in that directory is in this node's configuration")
+		ownDataErr = errors.New("the --from directory may belong to another cluster: it shares no member address with this node's configuration")
 	case source.LogEnd.Before(dir.LogEnd):
-		ownDataErr = errors.New("this node's own data is newer than the --from directory, and clients would lose the newer writes")
+		ownDataErr = errors.New("this node's own data is newer than the data in the --from directory, so the recovery would lose the newer writes")
 	}
 	return errors.Join(survey.checkNoWritesLost(ownVoterID, source), datadir.NotDiffering(r.Source), ownDataErr)
 }
@@ -253,7 +254,7 @@ const (
 	maxClockSkew = time.Minute
 )
 
-// chooseRevision chooses the new cluster's first revision. highestRevision is the highest one seen on other nodes or in the node's own directory.
+// chooseRevision chooses the new cluster's first revision. The parameter highestRevision is the highest seen on other nodes or in the node's own directory.
 func (r Recovery) chooseRevision(state *fsm.State, highestRevision uint64, backupTime, now time.Time) (RecoveryResult, error) {
 	result := RecoveryResult{Objects: Contents(state).Len(), Revision: clockRevision(now)}
 	addNote := func(format string, args ...any) { result.Notes = append(result.Notes, fmt.Sprintf(format, args...)) }
@@ -264,23 +265,23 @@ func (r Recovery) chooseRevision(state *fsm.State, highestRevision uint64, backu
 			return result, fmt.Errorf("--revision-bump: %d is too large", r.RevisionBump)
 		}
 		if result.Revision <= highestRevision {
-			addNote("resourceVersions and fencing tokens will decrease, because the former cluster has reached revision %d. To avoid that, repeat the command without --revision-bump", highestRevision)
+			addNote("resourceVersions and fencing tokens will decrease, because the former cluster has reached revision %d and --revision-bump is too small. To avoid that, repeat the command without --revision-bump", highestRevision)
 		}
 	case result.Revision <= highestRevision:
 		// The clock is too low, so add a fixed amount to the old revision. This is only a fallback: it puts the revision ahead of the clock,
 		// so a later restore that uses the clock could start at a lower revision.
 		result.Revision = highestRevision + fallbackBump
-		addNote("the old cluster's revision %d is ahead of this host's clock: check the clock. A new cluster's first revision is normally the Unix time in microseconds, but this one's will be the old revision plus %d", highestRevision, fallbackBump)
+		addNote("the old cluster's revision %d is ahead of this host's clock: check the clock. A new cluster normally uses the Unix time in microseconds as its first revision. That is too low here, so it will start at the old revision plus %d", highestRevision, fallbackBump)
 	case backupTime.Sub(now) > maxClockSkew:
 		addNote("the backup was saved at %s, which is in the future: check this host's clock before you start the node, or fencing tokens may decrease", backupTime.Format(time.RFC3339))
 	}
 	return result, nil
 }
 
-// Rejoin moves a node's data aside, and prepares the node to join the restored or recovered cluster that has replaced its own. The directory
-// may be corrupt or, with dataLost, empty. The error wraps ErrRefused unless such a cluster has a quorum and would accept the node.
-// The error also wraps ErrSound ("needs no repair") if the caller must not fall back to a Repair. That is the case if the node's cluster
-// was replaced, if it is itself the replacement, or if Abandon is set and the cluster cannot be abandoned.
+// Rejoin moves a node's data aside, and prepares the node to join the restored or recovered cluster that has replaced its own. The directory may be
+// corrupt, and may be empty if dataLost is true. If no such cluster has a quorum and would accept the node, the error wraps ErrRefused.
+// The error also wraps ErrSound ("needs no repair") if the caller must not fall back to a Repair. That is the case if the node's cluster was
+// replaced, if the node's cluster is itself a replacement, or if r.Abandon is set and the node's cluster cannot be abandoned.
 func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (movedTo string, err error) {
 	if dataLost && !r.Check {
 		if err := durable.MkdirAll(r.Node.Dir, 0o700); err != nil {
@@ -309,7 +310,7 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (movedTo string, er
 		}
 		expected := incarnations(r.Members)
 		if len(expected) > 0 && len(joinTargets) > 0 && !slices.ContainsFunc(joinTargets, func(s surveyResponse) bool { return expected[s.ID] == s.Incarnation }) {
-			reason := fmt.Sprintf("--kubeconfig is for another cluster: it must be for the old cluster (from before the recovery or restore), which includes %s at %s", joinTargets[0].ID, joinTargets[0].address)
+			reason := fmt.Sprintf("--kubeconfig is for another cluster. Use a kubeconfig for the old cluster (from before the recovery or restore). One node of the old cluster is %s at %s", joinTargets[0].ID, joinTargets[0].address)
 			return "", rejectionError{reason, errors.Join(ErrRefused, ErrSound)}
 		}
 	}
@@ -328,11 +329,11 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (movedTo string, er
 			advice := "\nto keep the old cluster (from before the recovery or restore), leave this node stopped. Once the old cluster has a quorum, repeat the command with --abandon-recovery and --kubeconfig"
 			return "", rejectionError{err.Error() + advice, errors.Join(ErrRefused, ErrSound)}
 		}
-		err := fmt.Errorf("found no restored or recovered cluster for %s to join at [%s]", r.Node.ID, strings.Join(survey.addresses, " "))
+		err := fmt.Errorf("node %s has no cluster to join: found no restored or recovered cluster at [%s]", r.Node.ID, strings.Join(survey.addresses, " "))
 		sentinel := ErrRefused
 		if dir.State != nil && dir.ReplacedBy != "" {
 			sentinel = errors.Join(ErrRefused, ErrSound)
-			err = fmt.Errorf("%w. Starting the node does not help, because cluster %s has replaced the node's cluster in a recovery or restore. Retry when the new cluster is ready, or give its peer address with --join. "+
+			err = fmt.Errorf("%w. A recovery or restore replaced this node's cluster with the new cluster %s. Starting the node does not help.\nRetry when the new cluster is ready, or give its peer address with --join.\n"+
 				"If the new cluster already has another node named %s, disable this host and wipe it", err, dir.ReplacedBy, r.Node.ID)
 		}
 		return "", rejectionError{errors.Join(append(survey.unverifiedErrs, err)...).Error(), sentinel}
@@ -347,8 +348,9 @@ func generationIn(data datadir.Contents) trust.Generation {
 	return generationOf(data.Cluster, data.State)
 }
 
-// formerAddressIn returns the peer address of node id according to data. For a recovered single-node cluster, it returns the address from before
-// that recovery. A recovery counts as real if the node starts at its former address, so a repeated test recovery would otherwise look real.
+// formerAddressIn returns the peer address that data records for the given node. If data is from a recovered single-node cluster, it returns the address
+// from before that recovery. A recovery counts as real, not as a test, if the node starts at the returned address. Returning the current address
+// would therefore make a second test recovery on the same host look real.
 func formerAddressIn(data datadir.Contents, id string) string {
 	if previousOrigin := originOf(data.State); previousOrigin.Alone && len(data.Servers) <= 1 {
 		return previousOrigin.Place

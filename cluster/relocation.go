@@ -10,9 +10,9 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 )
 
-// detectRelocation checks whether the node starts at a new address, and if so, whether its data directory was moved there or copied from a
-// node that still runs. If the node is a copy, or moved together with other members, it drops the stored peer addresses so that it cannot
-// disturb the original cluster. The decision is saved in the stable store.
+// detectRelocation checks whether the node starts at a new address, and if so, whether its data directory was moved there or copied from a node that
+// still runs. If the node is a copy, or has moved together with other members, it drops the stored peer addresses, so that it cannot disturb a cluster
+// that still runs at those addresses. The decision is saved in the stable store.
 func (a *addresses) detectRelocation(ctx context.Context, hasData bool) error {
 	n := a.node.Load()
 	start := placement.Start{ID: n.config.ID, Advertise: n.config.Advertise, HasData: hasData, Given: a.initial, Stored: a.stored}
@@ -33,7 +33,7 @@ func (a *addresses) detectRelocation(ctx context.Context, hasData bool) error {
 	}
 	a.placement = decision.Record
 	if decision.Forgot {
-		n.logger.Info("the node has a new address and no longer uses the members' former addresses", "former", start.Former())
+		n.logger.Info("this node's address has changed, so it no longer uses the addresses that it had stored for the other members", "former", start.Former())
 	}
 	if err := a.checkNotCopy(); err != nil {
 		n.logger.Warn("not connecting to the original cluster", "reason", err)
@@ -60,5 +60,5 @@ func (a *addresses) checkMembersFound() error {
 	if a.placement.State() == placement.Settled || len(a.advertised) > 0 {
 		return nil
 	}
-	return errors.New("no member responds. This node's address has changed, so it ignores the other members' former addresses. The flag --initial-cluster must list their current addresses")
+	return errors.New("no member responds. This node's address has changed, so it no longer uses the addresses that it had stored for the other members. The flag --initial-cluster must list their current addresses")
 }

@@ -95,7 +95,7 @@ func (n *Node) askWhetherMember(ctx context.Context) error {
 		case err == nil:
 			return nil
 		case errors.Is(err, ErrNotMember):
-			return fmt.Errorf("node %s was removed from the cluster (confirmed with a quorum by %s): %w", n.config.ID, resp.ID, ErrNotMember)
+			return fmt.Errorf("node %s was removed from the cluster (node %s checked this with a quorum): %w", n.config.ID, resp.ID, ErrNotMember)
 		case errors.Is(err, ErrWiped):
 			return err
 		}

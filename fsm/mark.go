@@ -6,14 +6,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Mark is a copy of the state that every member captures at the same log index, right after a MarkCommand, so that the members can compare hashes.
-// They cannot compare arbitrary states, because each member applies the log in different batches and publishes only the result of each batch.
+// Mark is a copy of the state for a hash check. Every member captures one at the same log index, right after a MarkCommand, and the members compare its hash.
+// They cannot compare their current states, because each member applies the log in different batches and exposes only the state after each batch.
 type Mark struct {
 	Index    uint64
 	snapshot *snapshot
 }
 
-// newMark returns a Mark for s. It drops the history from s, because the hash does not cover it and the Mark would keep it in memory.
+// newMark returns a Mark for the snapshot s. It drops the watch history from s, because the hash does not cover the history and the Mark would keep it in
+// memory.
 func newMark(index uint64, s *snapshot) *Mark {
 	view := *s.view
 	view.window = window{}
@@ -21,8 +22,8 @@ func newMark(index uint64, s *snapshot) *Mark {
 	return &Mark{index, s}
 }
 
-// MarkCommand returns the command that makes every machine capture a Mark. It must be the only command in its log entry. It does not change
-// the state: older versions apply it as an OpCompact that discards nothing.
+// MarkCommand returns the command that makes every member capture a Mark for a hash check. It must be the only command in its log entry. It does not change the
+// state, and it is safe for older versions, which apply it as an OpCompact that discards nothing.
 func MarkCommand() Command { return Command{Op: OpCompact} }
 
 // Hash returns the digest that Machine.Hash would have returned at m.Index. It reads every object in the captured state.
@@ -38,7 +39,7 @@ func isHashCheckEntry(log *raft.Log) bool {
 	return log.Type == raft.LogCommand && bytes.Equal(log.Data, hashCheckEntry)
 }
 
-// hashCheckEntry is the encoded log entry of MarkCommand.
+// hashCheckEntry is the encoded log entry that makes every member capture a copy of its state (a Mark) to compare hashes. It contains only MarkCommand.
 var hashCheckEntry = func() []byte {
 	command := MarkCommand()
 	return AppendCommand([]byte{EntryHeader}, &command)

@@ -42,7 +42,7 @@ func newAuthMetrics() *authMetrics {
 		"Authentication attempts by result: success (including allowed anonymous requests), failure (no credentials), error (invalid credentials) "+
 			"or revoked (revoked certificate).")
 	authnDuration := histogram("authentication_duration_seconds", "Time to authenticate a request.")
-	authzAttempts := counter("authorization_attempts_total", "Authorizations by result: allowed or no-opinion. The latter means that no role grants the permission (403) or a SubjectAccessReview failed (503).")
+	authzAttempts := counter("authorization_attempts_total", "Authorization decisions, by result: allowed or no-opinion. The result is no-opinion if no role grants the permission (403) or a SubjectAccessReview failed (503).")
 	authzDuration := histogram("authorization_duration_seconds", "Time to authorize a request.")
 	forResult := func(attempts *prometheus.CounterVec, duration *prometheus.HistogramVec, result string) resultMetrics {
 		return resultMetrics{attempts.WithLabelValues(result), duration.WithLabelValues(result)}

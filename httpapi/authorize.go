@@ -69,7 +69,7 @@ func permissionsHintFor(authorizer auth.Rights, user *auth.User) string {
 		}
 	}
 	if len(leases) == 0 {
-		return "a Role named leasehold:lock:LEASE in the node's --rbac-path has revoked the Lease permissions that `leasehold kubeconfig --lock` gave this certificate"
+		return "this certificate is from `leasehold kubeconfig --lock`, but a Role has revoked its Lease permissions: see the Role leasehold:lock:LEASE in the node's --rbac-path"
 	}
 	names := strings.Join(leases[:min(len(leases), maxLeasesInHint)], ", ")
 	if more := len(leases) - maxLeasesInHint; more > 0 {

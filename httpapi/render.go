@@ -164,7 +164,7 @@ func (f responseFormat) partialMetadata(value object.Object) *metav1.PartialObje
 type largeListError struct{ objects, maxObjects int }
 
 func (e *largeListError) Error() string {
-	return fmt.Sprintf("a list of %d objects exceeds the node's memory limit in this format: request protobuf, or paginate with limit=%d", e.objects, e.maxObjects)
+	return fmt.Sprintf("a list of %d objects exceeds the node's memory limit in the requested format: request protobuf, or paginate with limit=%d", e.objects, e.maxObjects)
 }
 
 // memoryPerJSONByte returns roughly how many bytes of memory rendering a list in this format needs per byte of the objects' JSON.

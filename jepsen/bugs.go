@@ -30,7 +30,7 @@ func Bugs() []Bug {
 	return []Bug{
 		{Name: "read-local", Means: "get and list requests are served from the node's local state without asking the leader",
 			Guarantees: []string{"O5", "O7", "L1", "D3"}, Workloads: []string{"register", "list"}, Nemesis: []string{"partition-one"}, Within: fast},
-		{Name: "read-verifyleader", Means: "a read trusts raft's VerifyLeader, which also counts responses to heartbeats sent before the read",
+		{Name: "read-verifyleader", Means: "a read confirms leadership with raft's VerifyLeader, which can count responses to heartbeats that were sent before the read began",
 			Guarantees: []string{"O5", "O7", "L1", "D3"}, Workloads: []string{"register", "list"}, Pairs: []string{"delay-leader+transfer"}, Interval: time.Second, Within: fast},
 		{Name: "read-before-noop", Means: "a new leader serves reads before it has applied an entry of its own term",
 			Guarantees: []string{"O5", "O7", "L1", "V3", "V4", "D3"}, Workloads: []string{"register"}, Nemesis: []string{"kill-leader", "transfer"}, Slow: true, Within: slow},
@@ -54,7 +54,7 @@ func Bugs() []Bug {
 			Guarantees: []string{"W3", "W6"}, Workloads: []string{"watch"}, Nemesis: []string{"kill-one"}, Flags: littleLog(), Interval: 8 * time.Second, Calm: 500 * time.Millisecond, Duration: 11 * time.Second, Within: fast},
 		{Name: "bookmark-ahead", Means: "a watch bookmark reports a revision that is committed but not yet applied",
 			Guarantees: []string{"W7"}, Workloads: []string{"watch"}, Within: fast},
-		{Name: "progress-ahead", Means: "the etcd port sends a progress notification before the events up to its revision",
+		{Name: "progress-ahead", Means: "the etcd port sends a progress notification for a revision before it has sent all events up to that revision",
 			Guarantees: []string{"W7"}, Workloads: []string{"watch"}, Protocol: protocolEtcd, Within: fast},
 		{Name: "list-torn", Means: "the pages of one list come from different snapshots",
 			Guarantees: []string{"L5"}, Workloads: []string{"list"}, Within: fast},

@@ -122,7 +122,7 @@ func (r *run) withDirect(holders *workload.Holders) (func(context.Context) error
 	if err != nil {
 		return nil, err
 	}
-	r.progress.say("%d more electors connect directly to the nodes, without a proxy. A separate group of clients uses leaselock.Lead to compete for Leases", len(kubeconfigs))
+	r.progress.say("%d more leader-election clients connect directly to the nodes, without a proxy. A separate group of clients uses leaselock.Lead to compete for Leases", len(kubeconfigs))
 	return func(ctx context.Context) error {
 		group, ctx := errgroup.WithContext(ctx)
 		output, err := bed.StreamClient(ctx, "electors", append([]string{r.spec.Holders.DirectElectors}, kubeconfigs...)...)

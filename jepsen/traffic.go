@@ -48,7 +48,7 @@ func judgeTraffic(spec *Spec, h *history.History) check.Result {
 	uncovered := t.noQuorum + t.stalled
 	period := t.covered + uncovered
 	result := check.Result{Checker: "traffic", Judges: []string{"validity"}, Verdict: check.Pass, Checked: t.writes,
-		Note: fmt.Sprintf("no write was acknowledged for %.1f s of the %.1f s test period (including %.1f s in which a majority of nodes had no fault)",
+		Note: fmt.Sprintf("no write was acknowledged for %.1f s of the %.1f s test period; for %.1f s of that downtime, a majority of nodes had no fault",
 			uncovered.Seconds(), period.Seconds(), t.stalled.Seconds())}
 
 	var reason string

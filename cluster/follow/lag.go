@@ -20,7 +20,7 @@ var (
 func newDelivery() prometheus.Histogram {
 	return prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "leasehold_watch_delivery_seconds",
-		Help:    "Time from when a watch picks up a change until the change is written to the client's connection, in seconds. Changes sent in one write count as one.",
+		Help:    "Time from when a watch picks up a change until the change is written to the client's connection, in seconds. Changes that are sent together count as one observation.",
 		Buckets: []float64{0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30},
 	})
 }

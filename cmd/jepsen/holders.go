@@ -25,7 +25,7 @@ func (f *runFlags) addHolders(c *cobra.Command) {
 	flags.BoolVar(&h.HostsWatch, "hosts-watch", true, "with --hosts: each host also watches its Lease")
 	flags.IntVar(&h.EagerPercent, "ignore-retry-after", 50, "percentage of the simulated --hosts that ignore the Retry-After header")
 	flags.IntVar(&h.PacketLoss, "packet-loss", 0, "percentage of packets that the leader-lossy and follower-lossy faults drop. Only for --workload holders (default 10 to 30, chosen at random for each fault)")
-	flags.Int64Var(&h.FloodBytes, "flood-bytes", 300_000_000, "maximum total size, in bytes, of the Leases that the fault \"flood-creates\" writes; each node needs several times as much memory. Only for --workload holders")
+	flags.Int64Var(&h.FloodBytes, "flood-bytes", 300_000_000, "maximum total size, in bytes, of the Leases that the fault \"flood-creates\" writes. Each node needs several times this size in memory. Only for --workload holders")
 }
 
 // completeHolders sets the defaults of the workload holders, and finds its programs.

@@ -53,7 +53,7 @@ func checkLedger(path string) error {
 		return fmt.Errorf("--ledger: %w", err)
 	}
 	if jepsen.NewEntry("", time.Time{}, 0).Dirty {
-		fmt.Fprintf(os.Stderr, "%s will omit this run because jepsen was built with uncommitted changes. Commit all changes, including the ledger files, and rebuild.\n", ledger.Page)
+		fmt.Fprintf(os.Stderr, "The summary in %s will omit this run because jepsen was built with uncommitted changes. Commit all changes, including the ledger files, and rebuild.\n", ledger.Page)
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func record(path string, entry ledger.Entry) error {
 		return nil
 	}
 	if entry.Release == "" {
-		fmt.Fprintf(os.Stderr, "%s omits this run: the leasehold binary was not built with `make` from a clean checkout of this repository\n", ledger.Page)
+		fmt.Fprintf(os.Stderr, "this run will not be listed in %s: the leasehold binary was not built with `make` from a clean checkout of this repository\n", ledger.Page)
 	}
 	return ledger.Append(path, entry)
 }

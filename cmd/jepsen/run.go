@@ -49,7 +49,7 @@ func runCommand() *cobra.Command {
 	f.addRemote(command)
 	f.addHolders(command)
 	command.Flags().StringSliceVar(&f.spec.Workloads, "workload", []string{"mixed"}, "client workloads: "+strings.Join(jepsen.Workloads(), ", ")+". The workload \"holders\" must run alone; it checks that leader-election clients keep their Leases during faults")
-	command.Flags().StringSliceVar(&f.spec.Nemesis, "nemesis", nil, "faults to inject, by kind or family as listed by \"jepsen kinds\"; each is scheduled independently (default none)")
+	command.Flags().StringSliceVar(&f.spec.Nemesis, "nemesis", nil, "faults to inject: names of fault kinds or fault families from \"jepsen kinds\". Each is scheduled independently (default none)")
 	command.Flags().StringSliceVar(&f.spec.Pairs, "pair", nil, "two kinds of faults that start together, as kind+kind")
 	return command
 }

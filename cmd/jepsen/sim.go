@@ -124,7 +124,7 @@ func simulation(began time.Time, o sim.Options, r sim.Result) ledger.Entry {
 }
 
 func printProgress(stderr io.Writer, o sim.Options, b sim.Bubble, r sim.Result) {
-	fmt.Fprintf(stderr, "simulated %s of %s in %s of real time; last run (seed %d, %d nodes): %s, took %s\n", r.Simulated.Round(time.Minute),
+	fmt.Fprintf(stderr, "simulated %s of %s (real time: %s); last run (seed %d, %d nodes): %s, took %s\n", r.Simulated.Round(time.Minute),
 		time.Duration(o.Hours*float64(time.Hour)).Round(time.Minute), r.Took.Round(time.Second), b.Seed, b.Nodes, b.Report.Verdict, b.Took.Round(100*time.Millisecond))
 }
 

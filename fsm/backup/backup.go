@@ -51,7 +51,7 @@ func Write(to io.Writer, state *fsm.State, manifest Manifest) (Manifest, error) 
 // all that they know has expired.
 func WriteAt(to io.Writer, state *fsm.State, revision uint64, manifest Manifest) (Manifest, error) {
 	if revision < state.Revision() {
-		return manifest, fmt.Errorf("cannot write the backup at revision %d: its data is already at revision %d", revision, state.Revision())
+		return manifest, fmt.Errorf("cannot write the backup at revision %d: the revision must not be lower than that of the data, which is %d", revision, state.Revision())
 	}
 	return write(to, state, revision, manifest)
 }

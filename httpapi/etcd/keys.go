@@ -85,7 +85,7 @@ func (k Keyspace) parse(key []byte) (*table, fsm.Key, error) {
 		}
 		return t, fsm.Key{Resource: t.resource, Namespace: namespace, Name: name}, nil
 	}
-	return nil, fsm.Key{}, fmt.Errorf("key %.300q is not under %s: list only resources of coordination.k8s.io in --etcd-servers-overrides, and give kube-apiserver and Leasehold the same --etcd-prefix",
+	return nil, fsm.Key{}, fmt.Errorf("key %.300q is not under %s: in --etcd-servers-overrides, send only coordination.k8s.io resources to Leasehold, and give kube-apiserver and Leasehold the same --etcd-prefix",
 		key, strings.Join(k.Prefixes(), " or "))
 }
 

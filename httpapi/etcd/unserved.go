@@ -27,7 +27,7 @@ var instead = map[string]string{
 	"Hash":          "run `leasehold status`, which checks that the nodes have the same data",
 	"HashKV":        "run `leasehold status`, which checks that the nodes have the same data",
 	"Defragment":    "Leasehold needs no defragmentation; `leasehold status` shows its size",
-	"Downgrade":     "run `leasehold snapshot save`, then `leasehold snapshot restore` with the earlier release",
+	"Downgrade":     "run `leasehold snapshot save`, then use the earlier release to run `leasehold snapshot restore`",
 
 	"/etcdserverpb.Auth":  "clients are authenticated by their certificates; see `leasehold serve --etcd-client-names`",
 	"/etcdserverpb.Lease": "etcd leases, locks and elections are unrelated to Kubernetes Leases; to list Kubernetes Leases, run `leasehold leases`",

@@ -142,7 +142,7 @@ func validateStorable(e *corev1.Event) field.ErrorList {
 	}
 	if size := e.Size(); size > MaxBytes {
 		found = append(found, field.Forbidden(field.NewPath("message"),
-			fmt.Sprintf("the Event has %d bytes with its metadata, and Leasehold stores at most %d", size, MaxBytes)))
+			fmt.Sprintf("the Event is %d bytes including metadata, but Leasehold stores at most %d bytes per Event", size, MaxBytes)))
 	}
 	return found
 }

@@ -40,7 +40,7 @@ func workFits(operations jsonpatch.Patch, size int) error {
 	}
 	if most := min(bound.MaxDepth, maxReach/(size+copied)); longest+moved > most {
 		return refuse(ErrTooManyOperations, fmt.Sprintf(
-			"JSON patch is nested too deeply: the limit is %d levels for an object and patch of this size, but this patch can reach %d", most, longest+moved))
+			"JSON patch is nested too deeply: the limit is %d levels for an object and patch of this size, but applying the patch could create %d levels", most, longest+moved))
 	}
 	if shifts > maxShifts {
 		return refuse(ErrTooManyOperations, fmt.Sprintf(

@@ -32,7 +32,7 @@ func judgeContenders(r *reporter, tenures []history.Event) Result {
 		last[t.Key] = line
 	}
 	if r.result.Checked == 0 {
-		r.invalid("leaselock.Lead was not checked: leadership never passed from one of its callers to another")
+		r.invalid("leaselock.Lead was not checked: leadership never passed between the clients that call it")
 	}
 	r.result.Note = fmt.Sprintf("leadership passed %d times from one caller of leaselock.Lead to another", r.result.Checked)
 	return r.done()

@@ -135,7 +135,7 @@ func (j *holdersJudge) judgeLosses(e *holder) {
 			sentence += ", following the fault " + w.Name
 		}
 		if stalled := j.stalled(renewed, loss.Time); stalled >= starved {
-			j.note(Invalid, "H1", proof, "a lost Lease does not count as a violation, because the harness process itself stalled for %s: %s", length(stalled), sentence)
+			j.note(Invalid, "H1", proof, "the harness process itself stalled for %s, so this lost Lease does not count as a violation: %s", length(stalled), sentence)
 		} else {
 			j.broke("H1", proof, "%s", sentence)
 		}
@@ -174,7 +174,7 @@ func (j *holdersJudge) judgeRun(promised int) {
 	} else if promised == 0 {
 		j.invalid("no elector used client-go's default timing; a valid test needs at least one that does")
 	} else if j.result.Checked == 0 {
-		j.invalid("no elector with client-go's default timing renewed its Lease, so there was nothing to check")
+		j.invalid("there was nothing to check: no leader election client that uses client-go's default timing renewed its Lease")
 	}
 	for _, kind := range j.Kinds {
 		all, idle, reason := 0, 0, "no such fault was injected"
@@ -187,7 +187,7 @@ func (j *holdersJudge) judgeRun(promised int) {
 			}
 		}
 		if 2*idle >= all {
-			j.invalid("too few faults tested the Lease holders: only %d of the %d faults of kind %s were effective (one reason: %s)", all-idle, all, kind, reason)
+			j.invalid("too few faults tested the Lease holders: only %d of the %d faults of kind %s had the intended effect (for example, %s)", all-idle, all, kind, reason)
 		}
 	}
 }
@@ -211,7 +211,7 @@ func (j *holdersJudge) whyIdle(w *history.Window) string {
 	case holding < j.Electors:
 		return fmt.Sprintf("started while only %d of %d electors held their Leases", holding, j.Electors)
 	case !met:
-		return "hit a node that was serving no elector with client-go's default timing"
+		return "hit a node that was serving no elector (counting only leader-election clients that use client-go's default timing)"
 	}
 	return ""
 }

@@ -74,7 +74,7 @@ func (w *watchCheck) judgeInitial(changes []history.Arrival) bool {
 		return false
 	}
 	if known := w.knownBefore(s.Invoked); s.Request.Initial && s.Request.Revision == "" && known > w.start {
-		w.broke("W8", proof, "stale initial events: %s got the state at revision %d, although clients had already seen revision %d when the watch was requested at %s", w.name, w.start, known, seconds(s.Invoked))
+		w.broke("W8", proof, "stale initial events: %s got the state at revision %d, but clients had seen the newer revision %d before the watch was requested (at %s)", w.name, w.start, known, seconds(s.Invoked))
 		return false
 	}
 	shown := make(map[string]bool)
@@ -95,7 +95,7 @@ func (w *watchCheck) judgeInitial(changes []history.Arrival) bool {
 	}
 	e := w.firstMissing(w.scope, w.start, s.Opened, shown)
 	if e != nil {
-		w.broke("W8", proof.and(e).about(e.Key), "missing initial event: %s got the state at revision %d without %s, which had existed since %s", w.name, w.start, e.Key, e)
+		w.broke("W8", proof.and(e).about(e.Key), "missing initial event: %s got the initial state at revision %d, but it did not include %s. That object had existed since %s", w.name, w.start, e.Key, e)
 	}
 	return e == nil
 }

@@ -96,7 +96,7 @@ func (r *Report) summary() string {
 		sentence = fmt.Sprintf("no Lease was lost by %s with client-go's default timing (%s renewals)", english.Count(c["holders"], "elector"), english.Number(c["writes.acked"]))
 	}
 	if c["hand-overs"] > 0 {
-		sentence = fmt.Sprintf("no two commands ran under one lock at the same time in %s (%s of the handovers involved no fault), and %s", english.Count(c["hand-overs"], "lock handover"), english.Number(c["hand-overs.clean"]), sentence)
+		sentence = fmt.Sprintf("no two commands held the same lock at once in %s (%s of them without a fault), and %s", english.Count(c["hand-overs"], "lock handover"), english.Number(c["hand-overs.clean"]), sentence)
 	}
 	if c["faults"] > 0 {
 		sentence += fmt.Sprintf(" under %s of %s", english.Count(c["faults"], "fault"), english.Count(c["faults.kinds"], "kind"))

@@ -71,7 +71,7 @@ func (c *linearizability) judge(op *operation) {
 	case op.entry != nil:
 		c.write(op)
 	case unjustified(op) && !c.options.Peer:
-		c.broke("O7", op.proof(), "impossible response: %s %s, which is never a valid response to such a request", op, op.outcome())
+		c.broke("O7", op.proof(), "impossible response: %s %s. A correct server never responds this way", op, op.outcome())
 	case op.F == history.List:
 		c.list(op)
 	case op.object == nil:
@@ -167,7 +167,7 @@ func (c *linearizability) refusal(op *operation) {
 		if op.Refusal() == 404 {
 			missed = atCall
 		}
-		c.missed(op, missed, "O7", op.proof().and(atCall), "unjustified error: %s %s. When the request was sent at %s, %s, and no concurrent write explains the error",
+		c.missed(op, missed, "O7", op.proof().and(atCall), "unjustified error: %s %s. The request was sent at %s. At that time, %s. No concurrent write explains the error",
 			op, op.outcome(), seconds(op.Invoked), describeState(atCall))
 		c.reportDeposed(op)
 	} else if e != atCall {
@@ -184,7 +184,7 @@ func (c *linearizability) notFoundSince(op *operation) {
 	c.result.Checked++
 	if _, ok := explain(op, since, func(s state) bool { return s.revision == 0 }); !ok {
 		e := op.object.at(since)
-		c.broke("O5", op.proof(e.line), "404 for an existing object: %s requested revision %d or newer. At that revision %s, and it still existed when the response arrived", op, since, describeState(e))
+		c.broke("O5", op.proof(e.line), "404 for an existing object: %s requested revision %d or newer. At that revision, %s. The object still existed when the response arrived", op, since, describeState(e))
 	}
 }
 

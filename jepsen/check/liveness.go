@@ -44,7 +44,7 @@ func judgeLiveness(l *log) Result {
 	r.judgeOutages(append(acks, l.lastWrite), unserved)
 	longest := outage.Longest(outage.Find(writes, l.h.End))
 	r.result.Checked = len(writes)
-	r.result.Note = "longest time without an acknowledged write: " + length(longest.To-longest.From) + " from " + seconds(longest.From) + " into the run (periods with no write in flight do not count)"
+	r.result.Note = "longest time without an acknowledged write: " + length(longest.To-longest.From) + ", starting " + seconds(longest.From) + " into the run (periods with no write in flight do not count)"
 	if names := r.faults.names(longest.From, longest.To); len(names) > 0 {
 		r.result.Note += ", during " + joinFaults(names)
 	}
@@ -66,7 +66,7 @@ func (r *reporter) judgeOutages(acks []int64, unserved []*operation) {
 			}
 		}
 		if failed > 0 {
-			r.broke("D5", between(from, to), "no write was acknowledged for %s starting at %s, although a majority of nodes had no fault. After the %s allowed for recovery, %d writes to fault-free nodes still failed",
+			r.broke("D5", between(from, to), "no write was acknowledged for %s starting at %s, although a majority of nodes had no fault. The cluster had %s to recover; after that, %d writes to fault-free nodes still failed",
 				length(to-from), seconds(from), r.options.Recovery, failed)
 		}
 	}
@@ -98,7 +98,7 @@ func (r *reporter) judgeUnanswered(answered int64, calls []*operation) {
 	from = r.faults.untouchedSince(last.Node, r.faults.stableSince(from, to), to)
 	calls = slices.DeleteFunc(calls, func(op *operation) bool { return op.Invoked < from })
 	if to-from > r.options.Recovery.Nanoseconds() && len(calls) > fewCalls {
-		r.broke("D5", between(from, to, last.Index, calls[0].Index), "%s was unavailable: it served none of %d requests during the %s starting at %s, although it and a majority of nodes were fault-free. The last request %s",
+		r.broke("D5", between(from, to, last.Index, calls[0].Index), "%s was unavailable: it served none of %d requests for %s, starting at %s. No fault affected this node, and a majority of nodes were fault-free. The last request %s",
 			last.Node, len(calls), length(to-from), seconds(from), last.outcome())
 	}
 }

@@ -27,7 +27,7 @@ func (b *logBuilder) resolveUnknown() {
 		case unanswered && max(op.Settled, b.faults.healed) <= until-int64(b.options.Settle) && (watched || op.object != nil && b.complete(op.object, b.knownBefore(op.Invoked), final)):
 			resolved++
 		case v != nil && v.UID != "" && op.Returned < until && watched:
-			b.broke("D1", op.proof(), "data loss: a deletion was not applied: %s %s, but watches saw no deletion of uid %s, although they got every change up to revision %d", op, op.outcome(), v.UID, final)
+			b.broke("D1", op.proof(), "data loss: a deletion was not applied: %s %s, but watches saw no deletion of uid %s. They received every change up to revision %d", op, op.outcome(), v.UID, final)
 		default:
 			b.undecided++
 			if op.object != nil {

@@ -106,7 +106,7 @@ func (b *logBuilder) addAcks() {
 			e.setWriter(op)
 		case e.writer != op && !e.disputed:
 			e.disputed = true
-			b.broke("V2", op.proof(e.line).about(v.Key), "wrong revision in a response: %s was acknowledged with %s, which that request did not write", op, e.name())
+			b.broke("V2", op.proof(e.line).about(v.Key), "wrong revision in a response: the response to %s reported %s, but that request did not write that revision", op, e.name())
 		}
 	}
 }

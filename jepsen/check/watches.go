@@ -104,7 +104,7 @@ func (w *watchCheck) judgeType(c history.Arrival, e *entry) {
 	case e.prev == nil && (!now || e.object.foreign || e.writer == nil):
 		return // the object may have existed before the history began
 	case !before && !now:
-		w.wrongEvent("W5", c, "watch event for an object that matches the label selector (group %q) neither before nor after the change", w.scope.group)
+		w.wrongEvent("W5", c, "unexpected watch event: the object did not match the label selector (group %q) before or after the change", w.scope.group)
 		return
 	case !before:
 		want = "ADDED"
@@ -172,7 +172,7 @@ func (w *watchCheck) firstLine(revision uint64) int64 {
 func (w *watchCheck) reportOutOfOrder(c history.Arrival) {
 	switch revision := c.Version.Revision; {
 	case revision <= w.start && w.knownBefore(c.Time) < w.start:
-		w.wrongEvent("W9", c, "watch event is too old (the watch asked for changes after revision %d, which did not exist yet)", w.start)
+		w.wrongEvent("W9", c, "watch event is too old (the watch asked only for changes after a future revision, %d)", w.start)
 	case w.firstLine(revision) < c.Index:
 		w.wrongEvent("W2", c, "duplicate watch event")
 	case revision <= w.start:
@@ -195,7 +195,7 @@ func (w *watchCheck) judgeSilence() {
 		e := w.pending[i]
 		if silence := s.Ended - w.faults.stableSince(e.seen, s.Ended); silence > w.options.Recovery.Nanoseconds() {
 			w.broke("D5", between(e.seen, s.Ended, s.Index, e.line).about(e.Key),
-				"a watch stalled: %s was still waiting for %s after %s, although the watch's node and a majority of nodes had no fault", w.name, e, length(silence))
+				"a watch stalled: %s was still waiting for %s after %s, although no fault affected its node, and a majority of the nodes were fault-free", w.name, e, length(silence))
 		}
 	}
 }

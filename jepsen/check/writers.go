@@ -107,7 +107,7 @@ func (b *logBuilder) inferDeleter(e *entry, deletes []*operation) {
 func (b *logBuilder) failedWithEffect(op *operation, e *entry) {
 	proof := between(op.Invoked, e.seen, e.line, op.Index).about(e.Key)
 	if op.Answer != nil && op.Answer.RetryAfter && !e.deleted {
-		b.broke("A3", proof, "a write that was reported as safe to retry took effect: %s %s with a Retry-After header, but created %s", op, op.outcome(), e)
+		b.broke("A3", proof, "a write that was reported as safe to retry took effect: %s %s (the response had a Retry-After header), but created %s", op, op.outcome(), e)
 		return
 	}
 	b.broke("A2", proof, "a failed write took effect: %s %s, but created %s", op, op.outcome(), e)

@@ -136,7 +136,7 @@ func (b *Builder) stream(e Event) error {
 		return nil
 	}
 	if e.Change == nil {
-		return fmt.Errorf("client %s has a watch event, but the line has no change (field \"seen\")", e.Process)
+		return fmt.Errorf("the watch event of client %s is missing the field \"seen\", which describes the change", e.Process)
 	}
 	s.Changes = append(s.Changes, Arrival{Index: e.Index, Time: e.Time, Change: e.Change})
 	return nil
@@ -144,7 +144,7 @@ func (b *Builder) stream(e Event) error {
 
 func (b *Builder) fault(e Event) error {
 	if e.Fault == nil {
-		return errors.New("a fault starts or stops, but the line has no \"fault\" field")
+		return errors.New("the line records the start or end of a fault, but has no \"fault\" field")
 	}
 	if e.Type == Start {
 		b.windows[e.Fault.Name] = len(b.h.Windows)

@@ -104,7 +104,7 @@ func (e *Entry) validate() error {
 	case e.History != "" && len(e.History) != hex.EncodedLen(sha256.Size):
 		return errors.New("the history field is not a SHA-256 hash")
 	case e.History != "" && e.Run == "":
-		return errors.New("the entry has a history field but no run field")
+		return errors.New("the entry has a \"history\" field but no \"run\" field")
 	}
 	for kind, n := range e.Faults {
 		if n < 0 {

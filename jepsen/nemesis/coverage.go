@@ -80,7 +80,7 @@ func (c Coverage) Unfelt() []string {
 
 // String returns a summary of one line.
 func (c Coverage) String() string {
-	text := fmt.Sprintf("%s of %s, %d with a visible effect, at most %d at once; %s", english.Count(c.Faults.Struck, "fault"), english.Count(len(c.Kinds), "kind"),
+	text := fmt.Sprintf("%s of %s, %d with a visible effect, at most %d active at once; %s", english.Count(c.Faults.Struck, "fault"), english.Count(len(c.Kinds), "kind"),
 		c.Faults.Felt, c.AtOnce, english.Count(c.Elections, "Raft election"))
 	if unfelt := c.Unfelt(); len(unfelt) > 0 {
 		text += "; kinds without a visible effect: " + strings.Join(unfelt, ", ")

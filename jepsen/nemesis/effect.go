@@ -86,9 +86,9 @@ func noLeader(a *attack) string {
 		switch {
 		case a.before.leader == "" || o.sample.Role == leading:
 		case o.node == a.before.leader:
-			return fmt.Sprintf("%s lost leadership and had the role %s in term %d", o.node, o.sample.Role, o.sample.Term)
+			return fmt.Sprintf("%s lost leadership; its Raft state was %s in term %d", o.node, o.sample.Role, o.sample.Term)
 		case o.sample.Leader == "" && a.observer.lastBefore(o.node, a.struck).sample.Leader != "":
-			return fmt.Sprintf("%s had no leader and had the role %s in term %d", o.node, o.sample.Role, o.sample.Term)
+			return fmt.Sprintf("%s no longer knew of a leader (its role was %s in term %d)", o.node, o.sample.Role, o.sample.Term)
 		}
 	}
 	return ""

@@ -49,7 +49,7 @@ func rejoin(a *attack) error {
 		return err
 	}
 	if a.cluster.mayRun(node) && !a.observer.awaitReady(a.ctx, node, readyTry) {
-		a.note("outcome", "the node was still not ready %s after it was restarted to rejoin", readyTry)
+		a.note("outcome", "the node was restarted to rejoin the cluster, but was still not ready after %s", readyTry)
 	}
 	return nil
 }

@@ -86,13 +86,13 @@ func (r *Results) assess(h *history.History) {
 			r.Guarantees = append(r.Guarantees, Guarantee{Text: c.text, Status: broken, Evidence: findings[violation].Sentence})
 			continue
 		case !r.ran(codes[0]):
-			g.Evidence = "The run sent no request that tests it, or none succeeded."
+			g.Evidence = "The run had no successful request that tests this guarantee."
 		case len(faults) == 0:
 			g.Evidence = "No " + c.fault + " was injected, or none had a visible effect."
 		case counts[c.unit] == 0:
 			g.Evidence = "The run had no " + c.unit + "."
 		case codes[0] == "H1" && slices.ContainsFunc(r.Results, func(c check.Result) bool { return c.More > 0 }):
-			g.Evidence, g.Command = "The run had too many violations to list. See the table of lost Leases.", ""
+			g.Evidence, g.Command = "Some violations were not listed because there were too many, so this guarantee may also be broken. See the table of lost Leases.", ""
 		case r.doubt() != "":
 			g.Evidence, g.Command = "No violation was found, but that proves nothing: "+r.doubt(), ""
 		default:

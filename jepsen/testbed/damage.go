@@ -51,7 +51,7 @@ func damage(data string, d nemesis.Damage, random *rand.Rand) (string, error) {
 		last := used[len(used)-1]
 		end := last.at + last.size
 		length := end/4 + random.Int64N(end-end/4)
-		return fmt.Sprintf("truncated %s, whose data ended at byte %d, to %d bytes", filepath.Base(path), end, length), os.Truncate(path, length)
+		return fmt.Sprintf("truncated %s from %d bytes in use to %d bytes", filepath.Base(path), end, length), os.Truncate(path, length)
 	case nemesis.FlipSnapshotBit:
 		state, err := newestSnapshot(data)
 		if err != nil {

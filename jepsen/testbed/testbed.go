@@ -74,7 +74,7 @@ func (t *Testbed) open(ctx context.Context) (err error) {
 		return fmt.Errorf("--kube-apiserver requires --mode root or userns, in which each node has its own address: %w", nemesis.ErrUnsupported)
 	}
 	if (t.options.Etcd || t.behindKubernetes()) && !t.hasFlag("--etcd-listen") {
-		return errors.New("this run needs the etcd port, but the --bin or --former-bin server has no --etcd-listen flag")
+		return errors.New("this run needs the etcd port, but a server binary (--bin or --former-bin) does not support --etcd-listen")
 	}
 	for k := range t.options.Nodes {
 		t.order = append(t.order, fmt.Sprintf("n%d", k+1))

@@ -100,7 +100,7 @@ func (r *Repair) examine(logger hclog.Logger) (err error) {
 	}
 	if seed := filepath.Join(r.dir, restoredFile); durable.Exists(seed) {
 		if claimant := claimantIn(r.dir); claimant != "" {
-			r.fault, r.known = fmt.Errorf("the restored state was not used, because node %s of another cluster was already running, and that cluster may have newer data", claimant), r.recall()
+			r.fault, r.known = fmt.Errorf("the restored state was not used, because node %s of another cluster was already running. That cluster may have newer data", claimant), r.recall()
 			return nil
 		}
 		return fmt.Errorf("%s exists: after a restore or recovery, this node is set to create a new cluster when it starts. "+

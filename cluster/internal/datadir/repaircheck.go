@@ -41,5 +41,5 @@ func (r *Repair) BelongsTo(members Members) error {
 		return ErrNoCluster
 	}
 	slices.Sort(others)
-	return fmt.Errorf("%w: the contacted cluster has no member %s, but the cluster recorded in this data directory does", ErrOtherCluster, strings.Join(others, " or "))
+	return fmt.Errorf("%w: the contacted cluster has no member %s, which does not match the member list in this data directory", ErrOtherCluster, strings.Join(others, " or "))
 }

@@ -104,7 +104,7 @@ func (s Start) Decide(originalRuns bool) (Decision, error) {
 		return d, nil
 	}
 	if omitted := s.omitted(); len(omitted) > 0 {
-		return Decision{}, fmt.Errorf("this node and %s have new addresses, so --initial-cluster must list every member: add %s. The addresses shown are the last known ones; correct any that have changed",
+		return Decision{}, fmt.Errorf("this node and %s have new addresses, so --initial-cluster must list every member: add %s. These are the last known addresses; correct any that have changed",
 			slices.Min(changed), strings.Join(omitted, ","))
 	}
 	for id, flag := range inherited {

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-var errPlaceholder = errors.New("the leader's log entries include a no-op that a bug in v0.2.0 put in place of a real entry")
+var errPlaceholder = errors.New("the leader sent an invalid log entry: a bug in v0.2.0 replaced the real entry with a no-op")
 
 // hasPlaceholder reports whether an append has a no-op that a leader of v0.2.0 invented, when a compaction took an entry from
 // under it. A real no-op is the first entry of its term (raft.go, runLeader).

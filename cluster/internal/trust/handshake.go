@@ -10,7 +10,7 @@ import (
 // Reasons to reject a connection. None of them is a verdict that makes the rejected node exit.
 var (
 	ErrOtherCluster   = errors.New("the two nodes belong to different clusters, as after a restore or the loss of a data directory")
-	ErrOtherDirectory = errors.New("the calling peer has a different data directory on record for this node, so this node's directory may have been wiped or replaced")
+	ErrOtherDirectory = errors.New("this node's data directory may have been wiped or replaced: the connecting peer has a different data directory on record for this node")
 	ErrNotIncarnation = errors.New("the cluster has a different data directory on record for this node ID, so the node's directory may have been wiped or replaced")
 )
 

@@ -127,7 +127,7 @@ func addEtcdFlags(command *cobra.Command, etcd *Etcd) {
 	flags.StringVar(&etcd.CAFile, "etcd-cafile", "", "PEM file with the CA of the --etcd-endpoints certificates")
 	flags.StringVar(&etcd.CertFile, "etcd-certfile", "", "PEM client certificate for --etcd-endpoints")
 	flags.StringVar(&etcd.KeyFile, "etcd-keyfile", "", "PEM private key for --etcd-certfile")
-	flags.StringVar(&etcd.Prefix, "etcd-prefix", registryPrefix, "fallback etcd key prefix. The benchmark first tries "+ownPrefix+", which Leasehold rejects")
+	flags.StringVar(&etcd.Prefix, "etcd-prefix", registryPrefix, "etcd key prefix to use if the server rejects the benchmark's own prefix, "+ownPrefix+". Leasehold rejects that prefix")
 }
 
 func echoServerCommand() *cobra.Command {

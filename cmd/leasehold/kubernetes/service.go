@@ -57,7 +57,7 @@ func parseAddresses(texts []string) ([]address, error) {
 		all = append(all, next)
 		switch {
 		case next.family == "" && len(texts) > 1:
-			return nil, fmt.Errorf("%s is a DNS name or a loopback address, so it must be the only address: "+
+			return nil, fmt.Errorf("%s cannot be combined with other addresses, because it is a DNS name or a loopback address: "+
 				"specify one load balancer, or the nodes' IP addresses", next.host)
 		case next.family != all[0].family || next.port != all[0].port:
 			return nil, fmt.Errorf("%s and %s must have the same port and IP family", texts[0], text)

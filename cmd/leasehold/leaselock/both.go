@@ -95,7 +95,7 @@ func (b *both) Update(ctx context.Context, record resourcelock.LeaderElectionRec
 func (b *both) release(ctx context.Context, record resourcelock.LeaderElectionRecord) (err error) {
 	b.judged = false
 	if !b.renewed {
-		return errors.New("the last renewal failed, so the locks are left to expire")
+		return errors.New("the locks were not released, because the last renewal failed; they will expire instead")
 	}
 	for _, p := range b.parts {
 		if failure := p.release(ctx, record); err == nil {

@@ -36,7 +36,7 @@ In the table, HELD is how long the holder has had the Lease, and RENEWAL says wh
 
 The command works with Leasehold and with any Kubernetes cluster, and needs only permission to list and watch Leases. It lists all namespaces by
 default. The exit status is 0 if the Leases could be read, whatever their state.`,
-		Example: `  # List the Leases of all namespaces, those about to expire first
+		Example: `  # List the Leases in all namespaces, starting with those about to expire
   leasehold leases
 
   # Did last night's job run, where, and did it succeed?
@@ -127,7 +127,7 @@ func (o options) explain(err error) error {
 		text += "\nuse -n to select a namespace that you have permission to read"
 	}
 	if codeOf(err) == http.StatusForbidden && o.name == "" {
-		text += "\nif this user may read only its own Lease, give the name: leasehold leases NAME"
+		text += "\nif you have permission to read only your own Lease, specify its name: leasehold leases NAME"
 	}
 	return errors.New(text)
 }

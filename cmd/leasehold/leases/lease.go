@@ -180,7 +180,7 @@ func (r row) doubt() string {
 	case r.holder == placeholder:
 		return "was taken from its holder by a manual eviction; the former holder may still be running, so other clients wait until the Lease expires"
 	case r.expires().IsZero():
-		return "never expires, so it does not show whether its holder is alive"
+		return "never expires, so it still shows as held even if its holder has died"
 	case !r.timed && r.ahead > r.duration:
 		return "has a renewal time " + span(r.ahead) + " in the future; check its holder's clock, or use --watch to see whether it is being renewed"
 	}

@@ -46,7 +46,7 @@ func (t *backupTarget) checkFile() error {
 	if _, inherited := followLinks(t.file); t.force || inherited || kind == filekind.None || kind == filekind.Special || kind == filekind.Backup {
 		return nil
 	}
-	return fmt.Errorf("%s is %s, and a Leasehold backup would replace it: choose another file, or add --force", t.file, kind)
+	return fmt.Errorf("%s is %s, and saving the backup would overwrite it: choose another file, or add --force", t.file, kind)
 }
 
 // checkUnfinished checks the file that backup.Save removes, because an interrupted save leaves one of that name.
@@ -60,7 +60,7 @@ func (t *backupTarget) checkUnfinished() error {
 	if kind == filekind.None || kind == filekind.Zeros || kind == filekind.Backup {
 		return nil
 	}
-	return fmt.Errorf("%s is %s, and the backup's temporary file would replace it: choose another file, or add --force", path, kind)
+	return fmt.Errorf("the backup needs %s as a temporary file, but that path is already %s: choose another name for the backup, or add --force to overwrite that path", path, kind)
 }
 
 // save saves what write produces. The returned writer is for the command's report: standard error if the backup went to standard output.

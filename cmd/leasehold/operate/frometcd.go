@@ -74,7 +74,7 @@ func saveFromEtcd(cmd *cobra.Command, client *etcdClient, target *backupTarget) 
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(tell, "saved %s: %d objects at revision %d, from etcd at revision %d\n", target.name(), manifest.Objects, manifest.Revision, revision)
+	fmt.Fprintf(tell, "saved %s: %d objects at revision %d (etcd itself was at revision %d)\n", target.name(), manifest.Objects, manifest.Revision, revision)
 	if manifest.Objects == 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: this etcd has no keys under %s: check --endpoints and --etcd-prefix\n",
 			printable.Line(strings.Join(client.keys.Prefixes(), " or ")))

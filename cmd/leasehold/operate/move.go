@@ -28,7 +28,7 @@ const (
 const backWarning = `warning: the Leases' resourceVersions will decrease, and so will fencing tokens that are based on them.
 warning: every informer will relist the Leases, and kube-controller-manager sees no node heartbeats during its relist. With many thousands of
          Kubernetes nodes, raise kube-controller-manager's --node-monitor-grace-period first.
-warning: with Kubernetes 1.37 or later, restart kube-controller-manager afterwards, or it may treat the lower resourceVersions as stale and keep a failed Kubernetes node Ready.
+warning: with Kubernetes 1.37 or later, restart kube-controller-manager afterwards. Otherwise it may treat the lower resourceVersions as stale, and a failed Kubernetes node may stay Ready.
 `
 
 // MoveCommand groups the steps of a live move.
@@ -194,7 +194,7 @@ Next, restart one kube-apiserver at a time with the --etcd-servers-overrides fro
 		}
 		return tellDone(cmd, status)
 	})
-	command.Flags().BoolVar(&step.request.Force, "force", false, "start even if no Lease is being renewed in etcd, for example if no kube-apiserver is running")
+	command.Flags().BoolVar(&step.request.Force, "force", false, "skip the check that Leases are being renewed in etcd; use it, for example, when no kube-apiserver is running")
 	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "also migrate LeaseCandidates; use it if kube-apiserver's --etcd-servers-overrides names coordination.k8s.io/*")
 	return command
 }
@@ -204,7 +204,7 @@ func moveCutCommand() *cobra.Command {
 	command := step.command(&cobra.Command{
 		Use:   "cut",
 		Short: "Cut over: store the Leases in Leasehold instead of etcd",
-		Long: `Make Leasehold the store of the Leases. All kube-apiservers must already write through Leasehold: the command waits until no Lease write
+		Long: `Cut over: store the Leases in Leasehold instead of etcd. All kube-apiservers must already write through Leasehold: the command waits until no Lease write
 has bypassed Leasehold for 30 seconds. Lease requests pause during the cutover, usually for less than a second.
 
 Next, run "leasehold move seal" to make the old Leases in etcd unreadable. To undo the cutover, use "leasehold move back".`,
@@ -225,7 +225,7 @@ func moveBackCommand() *cobra.Command {
 	command := step.command(&cobra.Command{
 		Use:   "back",
 		Short: "Roll back: store the Leases in etcd again",
-		Long: `Copy the Leases to the main etcd and make it their store again. Leasehold proxies requests to etcd until you run "leasehold move finish".
+		Long: `Copy the Leases back to the main etcd, which stores them from then on. Leasehold proxies requests to etcd until you run "leasehold move finish".
 
 Before this command, disable the watch cache for Leases with "leasehold kubernetes patch config --watch-cache=false". Restart one kube-apiserver at a time.
 
@@ -266,7 +266,7 @@ failed Kubernetes node Ready.`,
 		return err
 	}
 	command.Flags().BoolVar(&step.request.Force, "force", false, "continue even if a Leasehold node does not respond or cannot read the main etcd")
-	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "also copy LeaseCandidates back to etcd (automatic if Leasehold detects that they were migrated)")
+	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "also copy LeaseCandidates back to etcd (done even without this flag if Leasehold detects that they were migrated)")
 	command.Flags().DurationVar(&settle, "settle", etcd.MoveSettle, "how long to wait after the rollback, so that clients' informers can relist Leases")
 	return command
 }

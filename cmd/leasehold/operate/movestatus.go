@@ -20,7 +20,7 @@ var errMoveAlarm = errors.New("a migration alarm is active")
 
 // moveLegend explains the phases, and the ways in which a kube-apiserver writes.
 var moveLegend = map[string]string{
-	"Own": "before a migration or after its cutover: Leasehold serves only its own Leases", "Relay": "Leasehold proxies to etcd and keeps a copy", "Leaving": "rolling back to etcd", "Away": "only etcd has the Leases",
+	"Own": "before a migration or after its cutover: Leasehold stores Leases itself, without proxying to etcd", "Relay": "Leasehold proxies to etcd and keeps a copy", "Leaving": "rolling back to etcd", "Away": "only etcd has the Leases",
 	"relayed": "writes Leases through Leasehold", "direct": "writes Leases straight to etcd", "unseen": "no Lease write seen yet",
 }
 
@@ -80,7 +80,7 @@ func printMove(out io.Writer, status etcd.MoveStatus, output string) error {
 		if member.Problem != "" {
 			fmt.Fprintf(table, "node %s\t%s\n", member.ID, member.Problem)
 		} else if member.WatchCaches > 0 {
-			fmt.Fprintf(table, "node %s\twatch caches: %d (kube-apiservers' Lease caches that use this node)\n", member.ID, member.WatchCaches)
+			fmt.Fprintf(table, "node %s\tserves Leases to %d kube-apiserver watch cache(s)\n", member.ID, member.WatchCaches)
 		}
 	}
 	if status.Progress != "" {

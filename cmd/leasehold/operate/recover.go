@@ -67,7 +67,7 @@ stopped. Start the node within an hour of running the command. The node repeats 
 
 If --initial-cluster names several nodes, there is no such check. Start the other new members with
 empty data directories and the same --initial-cluster.`,
-		Example: `  # Make this host's stopped node a new cluster
+		Example: `  # Create a new cluster from the stopped node on this host
   leasehold recover --config /etc/leasehold/serve.yaml`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -89,7 +89,7 @@ empty data directories and the same --initial-cluster.`,
 			return reportRecovery(cmd, recovery, result, err)
 		},
 	}
-	command.Flags().StringVar(&from, "from", "", "directory to recover from: a stopped node's data directory, or the old data that an earlier repair, recovery or restore moved to a replaced-TIME/ subdirectory (default: the data directory set in the --config file)")
+	command.Flags().StringVar(&from, "from", "", "directory to recover from: a stopped node's data directory, or a replaced-TIME/ subdirectory, which holds the data from before a repair, recovery or restore (default: the data directory set in the --config file)")
 	command.Flags().BoolVar(&lost, "the-others-are-lost", false, "confirm that the old cluster cannot regain a quorum and that all its members are stopped; required without --config")
 	f.add(command, "to")
 	configOr(command, &f.config, "to", "id", "initial-cluster")
@@ -118,7 +118,7 @@ those Leases expire. A job with "leasehold lock --once" that ran after the backu
 
 Without a configuration file, use --data-dir, --id and --initial-cluster. Start the other members with empty data directories
 and the same --initial-cluster. Stop all old nodes first, or they could keep serving. To have the command check that they are
-stopped, list them in --former-members. That check requires an --initial-cluster that names only this node.`,
+stopped, list them in --former-members. If you do, --initial-cluster must name only this node.`,
 		Example: `  # Restore a backup on this host's stopped node
   leasehold snapshot restore leases.backup --config /etc/leasehold/serve.yaml`,
 		Args: cobra.ExactArgs(1),
@@ -158,7 +158,7 @@ func (f *restoreFlags) add(command *cobra.Command, dir string) {
 	flags.StringVar(&f.dir, dir, "", "data directory for the new cluster's first node; must be new or empty; use instead of --config")
 	flags.StringVar(&f.id, "id", "", "ID of this node; must be the lowest ID in --initial-cluster; use instead of --config")
 	setting.Pairs(flags, &f.initial, "initial-cluster", "all members of the new cluster and their peer addresses, as ID=HOST:PORT,...; use instead of --config")
-	setting.List(flags, &f.former, "former-members", "peer addresses (host:port) of the old cluster's members, used to check that it has stopped; adds to the addresses in the --config file and the data directory")
+	setting.List(flags, &f.former, "former-members", "peer addresses (host:port) of the old cluster's members, used to check that the old cluster has stopped. The addresses in the --config file and the data directory are also checked")
 	flags.Uint64Var(&f.bump, "revision-bump", 0, "amount to add to the old data's revision to get the new cluster's first revision (default: the first revision is the current Unix time in microseconds)")
 	flags.BoolVar(&f.force, "force", false, "continue even if the old cluster still has a leader or another node has newer data; the newer data is lost")
 }

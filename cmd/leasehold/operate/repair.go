@@ -99,8 +99,8 @@ cluster runs on another host, or if this node is running in a cluster with other
 	flags.StringVar(&r.dir, "data-dir", "", "the node's data directory, as given to \"leasehold serve\"")
 	flags.StringVar(&r.id, "id", "", "the node's ID, as given to \"leasehold serve\"")
 	setting.List(flags, &r.join, "join", "peer addresses (host:port) of the members to rejoin through (default all other members)")
-	flags.BoolVar(&r.dataLost, "data-is-lost", false, "confirm that an empty --data-dir is the right directory and that its data is lost")
-	flags.BoolVar(&r.abandon, "abandon-recovery", false, "discard the new cluster that a recovery or restore created on this node, and rejoin the old cluster; requires --config")
+	flags.BoolVar(&r.dataLost, "data-is-lost", false, "confirm that --data-dir is empty because the node's data is lost, not because the path is wrong")
+	flags.BoolVar(&r.abandon, "abandon-recovery", false, "undo a recovery or restore on this node: discard the new cluster and rejoin the old cluster; requires --config")
 	flags.BoolVar(&r.check, "check", false, "change nothing, and exit with 0 only if a repair is needed and possible")
 	flags.Lookup("output").Hidden = true // the command prints steps, not a table
 	configOr(command, &r.config, "data-dir", "id")
@@ -224,7 +224,7 @@ func (r *repairing) silent(ctx context.Context, members []cluster.MemberStatus) 
 			return members, nil
 		}
 		if time.Now().After(deadline) {
-			return nil, fmt.Errorf("--id: %s still responds to the leader, so that node must be running with a data directory other than %s. Check --id and --data-dir", r.id, r.dir)
+			return nil, fmt.Errorf("--id: %s still responds to the leader. That means it is running, and its data directory is not %s. Check --id and --data-dir", r.id, r.dir)
 		}
 		select {
 		case <-ctx.Done():

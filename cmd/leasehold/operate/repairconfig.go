@@ -48,7 +48,7 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 		return fmt.Errorf("nothing was done: %w\nto go back to the old cluster, see %s", err, abandonPage)
 	case errors.Is(err, cluster.ErrRefused):
 		if failed := r.run(ctx); failed != nil {
-			return fmt.Errorf("%w\nThe command also looked for a recovered or restored cluster, but the node could not join one: %v\n%s", failed, err, ifNewCluster)
+			return fmt.Errorf("%w\nThe node also tried to join a recovered or restored cluster, and failed: %v\n%s", failed, err, ifNewCluster)
 		}
 		return nil
 	case err != nil:
@@ -70,7 +70,7 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 
 const (
 	abandonPage  = `"Abandon a recovery" in ` + recoveryPage
-	canRepair    = "%s needs a repair and can be repaired; nothing was changed"
+	canRepair    = "%s needs a repair and can be repaired; this was only a check, so nothing was changed"
 	ifNewCluster = "If a recovered or restored cluster exists, wait until it is ready, or give its peer address with --join"
 )
 

@@ -17,7 +17,7 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 	current, replaced := partitionReplaced(answered(nodes))
 	survivors := slices.DeleteFunc(current, func(n admin.Node) bool { return n.LastIndex == 0 && n.LogEnd.Index == 0 })
 	if len(replaced) > 0 && len(clusterIDs(answered(nodes))) == 1 {
-		return "", fmt.Sprintf("A recovery or restore replaced this cluster with a new one. No node of the new cluster responded.\nIf all the new nodes are lost, restore a backup, or repeat the recovery with --force on %s, which has the newest log of the old cluster.\nEither way, the writes that only the new cluster has are lost.", slices.MaxFunc(replaced, compareLogs).ID)
+		return "", fmt.Sprintf("A recovery or restore replaced this cluster with a new one. No node of the new cluster responded.\nIf all the new nodes are lost, restore a backup, or repeat the recovery with --force on %s, which has the newest log of the old cluster.\nEither way, you lose any writes that exist only in the new cluster.", slices.MaxFunc(replaced, compareLogs).ID)
 	}
 	if len(survivors) == 0 || anyReady(survivors) || len(clusterIDs(survivors)) > 1 || len(logConflicts(survivors)) > 0 {
 		return "", ""
@@ -27,7 +27,7 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 		return "", ""
 	}
 	if s := surveyed(nodes, answered(nodes)); s.unasked >= s.needed {
-		return "", "A majority of the voters could not be queried, so the cluster may be serving. Run `leasehold status --data-dir DIR` on their hosts.\nIf those hosts are lost, run that command on a surviving host to see which node to recover from."
+		return "", "The cluster may be serving: a majority of the voters could not be queried, so their state is unknown. Run `leasehold status --data-dir DIR` on their hosts.\nIf those hosts are lost, run that command on a surviving host to see which node to recover from."
 	}
 	advice = "First try to bring back a majority of the voters with their data. That way, no writes are lost.\n"
 	older := slices.DeleteFunc(slices.Clone(survivors), func(n admin.Node) bool { return n.LogEnd.Index > 0 })
@@ -39,10 +39,10 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 		newest.ID, newest.LogEnd.Term, newest.LogEnd.Index)
 	unheard, silent := unheardMembers(newest.Members, survivors), unheardMembers(newest.Members, answered(nodes))
 	if len(unheard) > 0 {
-		advice += fmt.Sprintf("Writes that reached only %s would be lost, so first start any node that still has its data, and check again.\n", strings.Join(unheard, ", "))
+		advice += fmt.Sprintf("Writes that reached only %s would be lost. Before you recover, start every stopped node that still has its data, and check again.\n", strings.Join(unheard, ", "))
 	}
 	if empty := slices.DeleteFunc(unheard, func(id string) bool { return slices.Contains(silent, id) }); len(empty) > 0 {
-		advice += fmt.Sprintf("%s responded without a log for this cluster. `leasehold repair` may have moved that node's log, which could be newer, to a replaced-TIME/ subdirectory of its data directory. See %s.\n",
+		advice += fmt.Sprintf("%s responded without a log for this cluster. `leasehold repair` may have moved the log to replaced-TIME/ in that node's data directory. The moved log could be the newest. See %s.\n",
 			strings.Join(empty, ", "), abandonPage)
 	}
 	if newest.Reverted && newest.ConfigFile != "" {

@@ -108,7 +108,7 @@ func rejoinAdvice(replaced []admin.Node) string {
 		}
 		advice += fmt.Sprintf("\n  %s: %s", n.ID, step)
 	}
-	return advice + fmt.Sprintf("\nThis discards the writes that only the old cluster has, such as those made after the backup or the recovery.\nTo keep the old cluster's writes instead, stop the new cluster's nodes, and repeat the recovery with --force on %s. The writes that only the new cluster has are then lost.\nSee %s.", slices.MaxFunc(replaced, compareLogs).ID, abandonPage)
+	return advice + fmt.Sprintf("\nThis discards the writes that exist only in the old cluster, such as those made after the backup or the recovery.\nTo keep the old cluster's writes instead, stop the new cluster's nodes, and repeat the recovery with --force on %s. That discards the writes that exist only in the new cluster.\nSee %s.", slices.MaxFunc(replaced, compareLogs).ID, abandonPage)
 }
 
 // unrelatedLeaders finds two clusters of which one reports no ID. It returns two ready leaders, of which the second does not list the

@@ -64,9 +64,9 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 	case s.leader == "" && s.members == 0:
 		awaited := "see below"
 		if len(s.silent) > 0 {
-			awaited = "start " + strings.Join(s.silent, ", ") + ". If you have just recovered or restored one node as a single-node cluster, ignore this advice"
+			awaited = "start " + strings.Join(s.silent, ", ") + ". Do not start them if you have just recovered or restored one node as a single-node cluster"
 		}
-		return "NOT SERVING: the cluster has not formed yet, and forms once all its members are running; " + awaited, false
+		return "NOT SERVING: the cluster has not formed yet. It will form once all its members are running; " + awaited, false
 	case s.leader == "" && len(s.missing) == 0:
 		return "NOT SERVING: no leader is known, although the queried nodes are ready; an election may be in progress, so try again" + limits, false
 	case s.leader == "" || s.ready == 0:
@@ -205,7 +205,7 @@ func spare(more int) string {
 	if more <= 0 {
 		return "one more failure would stop the cluster"
 	}
-	return fmt.Sprintf("the cluster can tolerate the loss of %d more of them", more)
+	return fmt.Sprintf("the cluster can tolerate the loss of %d more of its voters", more)
 }
 
 // differing names two nodes whose states differ at the same log index, or returns "" if it finds none.

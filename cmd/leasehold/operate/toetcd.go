@@ -36,8 +36,8 @@ Stop all kube-apiservers first. To roll back without downtime, use "leasehold mo
 The objects get new resourceVersions from etcd. If those are lower than Leasehold's, restart every client that watches Leases, or it will
 receive no more events.
 
-Add --lease-candidates if kube-apiserver stored LeaseCandidates in Leasehold too. By default, etcd's LeaseCandidates are never
-deleted, and the command copies only those LeaseCandidates whose resourceVersion in the backup is above etcd's current revision.` + staticPodHelp,
+Add --lease-candidates if kube-apiserver stored LeaseCandidates in Leasehold too. Without this flag, no LeaseCandidate is deleted
+from etcd, and a LeaseCandidate is copied only if its resourceVersion in the backup is above etcd's current revision.` + staticPodHelp,
 		Example: `  # Replace the Leases of a kubeadm cluster with those of a backup
   leasehold snapshot to-etcd leases.backup --prune \
 ` + etcdFlagsExample,
@@ -111,7 +111,7 @@ func copyToEtcd(ctx context.Context, out io.Writer, client *etcdClient, state *f
 		fmt.Fprintf(out, "kept %d objects that are not in the backup; --prune deletes them\n", len(diff.deletes))
 	}
 	if diff.leftCandidates > 0 {
-		fmt.Fprintf(out, "skipped %d LeaseCandidates that differ between etcd and the backup; if kube-apiserver stored LeaseCandidates in Leasehold too, add --lease-candidates\n", diff.leftCandidates)
+		fmt.Fprintf(out, "skipped %d LeaseCandidates that differ between etcd and the backup. If kube-apiserver used Leasehold for LeaseCandidates as well as Leases, add --lease-candidates\n", diff.leftCandidates)
 	}
 	if uint64(diff.revision) < state.Revision() {
 		fmt.Fprintf(out, "etcd was at revision %d, below the backup's %d, so resourceVersions have decreased. Once kube-apiserver uses etcd again, restart every client that watches Leases\n", diff.revision, state.Revision())

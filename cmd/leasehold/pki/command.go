@@ -48,7 +48,7 @@ func registerPlace(p *ca.Place, flags *pflag.FlagSet, days int) {
 
 func registerAuthorities(p *ca.Place, flags *pflag.FlagSet) {
 	flags.StringVar(&p.Dir, "dir", "pki", "directory with the CAs (ca.crt, ca.key, peer-ca.crt, peer-ca.key)")
-	flags.StringVar(&p.CA.Cert, "ca-cert", "", "PEM file of your own CA for servers and clients, instead of the one in --dir")
+	flags.StringVar(&p.CA.Cert, "ca-cert", "", "PEM file of your own CA, used instead of the CA in --dir to sign server and client certificates")
 	flags.StringVar(&p.CA.Key, "ca-key", "", "PEM file with the private key of --ca-cert")
 	if !p.WithoutPeers {
 		flags.StringVar(&p.PeerCA.Cert, "peer-ca-cert", "", "PEM file of your own CA for peers, instead of the one in --dir")

@@ -69,7 +69,7 @@ The command also completes pending operations. After "leasehold init", it starts
 
 To update only one host, pass its BUNDLE, such as host1.tar.
 
-If a host rejects the change, only new certificate revocations are installed on the hosts. If a host is unreachable, the others still get
+If any host rejects the change, no host gets it, except for new certificate revocations. If a host is unreachable, the others still get
 the whole change. In both cases the command fails, and is safe to rerun.
 
 On a terminal, the command asks for confirmation if the change removes a permission.`,
@@ -88,7 +88,7 @@ On a terminal, the command asks for confirmation if the change removes a permiss
 	flags.BoolVar(&d.DryRun, "dry-run", false, "only check what would change on the hosts; exit with 0 if nothing would change, 3 if something would, and 4 if anyone would lose a permission")
 	flags.BoolVar(&d.Yes, "yes", false, "do not ask for confirmation if the change removes a permission")
 	flags.StringArrayVar(&d.Unrevoke, "unrevoke", nil, "user, node ID or certificate fingerprint that this command is allowed to remove from the hosts' revocation lists")
-	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host; checking the new files on a host times out after 3 times this value, and installing them after 12 times this value")
+	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host; checking the new files on a host may take 3 times as long, and installing them 12 times as long")
 	flags.StringVar(&d.Only, "only", "", `set to "certificates" to install only the nodes' renewed certificates; a host that rejects them does not block the other hosts`)
 	flags.StringVar(&d.Remove, "remove", "", "ID of a node to remove from the cluster; cluster.yaml must mark it as retired (used by the scripts that \"leasehold init\" writes)")
 	flags.StringArrayVar(&d.Add, "add", nil, "ID of a new node to install and start after the other nodes are updated (used by the scripts that \"leasehold init\" writes)")
@@ -106,8 +106,8 @@ If v0.4.0 or earlier created the cluster, also run it once after upgrading.
 Without arguments, the command only schedules the import, by writing deliver.sh in --dir. The next "leasehold config deliver" then fetches
 each host's files, imports them, and delivers the result. To cancel the import, delete deliver.sh.
 
-A value that a majority of the hosts share applies to all nodes, and other values become per-node overrides. If permissions or
-credentials differ, or an edit conflicts with a change in --dir, nothing is imported until you choose a version with --prefer.`,
+If a majority of the hosts have the same value for a setting, it becomes the shared value. Other values become per-node overrides. Nothing is imported
+if permissions or credentials differ between hosts, or if an edit conflicts with a change in --dir. In that case, choose a version with --prefer.`,
 		Example: `  # Import the edits from all hosts
   leasehold config adopt
   leasehold config deliver`,

@@ -35,7 +35,7 @@ clients. "leasehold config deliver" revokes a removed node's certificates. In a 
 
 If pki/ is lost and has no backup, rerun init with its original flags plus --adopt, and list only the hosts that are up. "leasehold config deliver" then
 rebuilds pki/ from the hosts, without the CA keys. Afterwards, replace the CAs with "leasehold pki rotate start --lost-keys".`,
-		Example: `  # Create a cluster on three hosts that have the package
+		Example: `  # Create a cluster on three hosts that have the .deb or .rpm package installed
   leasehold init root@host1 root@host2 root@host3
   leasehold config deliver
 
@@ -47,7 +47,7 @@ rebuilds pki/ from the hosts, without the CA keys. Afterwards, replace the CAs w
 		RunE: runE(&i.Dir, func(cmd *cobra.Command, hosts []string) error { return i.Run(cmd.Context(), hosts) }),
 	}
 	flags := command.Flags()
-	setting.List(flags, &i.Balancers, "name", "NAME[:PORT] of a virtual IP or load balancer in front of the nodes (port 7493 if omitted). If repeated, kubeconfigs use the first. Not needed if each client runs its own \"leasehold proxy\"")
+	setting.List(flags, &i.Balancers, "name", "NAME[:PORT] of a virtual IP or load balancer in front of the nodes (port 7493 if omitted). If you repeat this flag, kubeconfigs use the first name. Not needed if each client runs its own \"leasehold proxy\"")
 	flags.StringVar(&i.Kubeadm, "kubeadm", "", "prepare to migrate Leases from kubeadm's etcd; --kubeadm=DIR sets kubeadm's certificate directory")
 	flags.Lookup("kubeadm").NoOptDefVal = site.KubeadmPKI
 	flags.BoolVar(&i.NoPackage, "no-package", false, "configure the nodes to run in any directory; the hosts then do not need the .deb or .rpm package, systemd or root")

@@ -109,7 +109,7 @@ balancer or the first server. Each node also has its own context, such as node-2
 			if cmd.Flags().Changed("namespace") && !cmd.Flags().Changed("group") && slices.ContainsFunc(who.Groups, func(group string) bool {
 				return strings.HasPrefix(group, rbac.LockGroupPrefix) && !strings.HasPrefix(group, rbac.LockGroup(namespace, ""))
 			}) {
-				return fmt.Errorf("--namespace: %s grants access to Leases in another namespace, so nothing was changed; also specify --lock to name the Leases in the new namespace", file)
+				return fmt.Errorf("--namespace: %s grants access to Leases in another namespace, so nothing was changed. To change the namespace, also specify --lock with the names of the Leases to use there", file)
 			}
 			data, err := kubeconfig.EncodeCertificateIn(namespace, contexts, by.PEM, who.User, cert, key)
 			if err != nil {
@@ -151,8 +151,8 @@ balancer or the first server. Each node also has its own context, such as node-2
 		},
 	}
 	registerPerson(&who, command.Flags())
-	setting.List(command.Flags(), &servers, "server", "https URL of the load balancer or a node; if repeated, the current context uses the first (default the servers of the kubeconfig being renewed, or else those that \"leasehold init\" recorded)")
-	setting.List(command.Flags(), &locks, "lock", "NAME or NAMESPACE/NAME of a Lease that the client may hold (default none). A renewal with --force keeps the previous Leases; --lock or --group replaces them")
+	setting.List(command.Flags(), &servers, "server", "https URL of the load balancer or a node; repeat the flag to add more URLs. The current context uses the first URL (default the URLs in the kubeconfig being renewed, otherwise the URLs that \"leasehold init\" recorded)")
+	setting.List(command.Flags(), &locks, "lock", "NAME or NAMESPACE/NAME of a Lease that the client may hold (default none). When you renew the certificate with --force, it keeps its Lease permissions unless you specify --lock or --group")
 	command.Flags().StringVarP(&namespace, "namespace", "n", "", "namespace of the kubeconfig's contexts and of the Leases in --lock (default the namespace of the kubeconfig being renewed, or else \"default\")")
 	command.Flags().BoolVar(&local, "local-proxy", false, "connect through a \"leasehold proxy\" on the client's machine; if the cluster uses the .deb or .rpm package, also write the proxy's configuration to NAME-proxy.tar")
 	command.Flags().StringVar(&file, "out", "", "file to write (default NAME.kubeconfig)")

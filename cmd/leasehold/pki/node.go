@@ -91,7 +91,7 @@ If "leasehold init" created the cluster, use "leasehold pki renew" to renew all 
 	flags := command.Flags()
 	flags.StringVar(&id, "id", "", `ID of the node, as in "leasehold serve --id"`)
 	setting.List(flags, &names, "name", "DNS name or IP address of the node or its load balancer; localhost is added if the CA permits it")
-	flags.BoolVar(&keep, "keep-names", true, "keep the previous certificate's DNS names and IP addresses, in addition to --name; applies when --force replaces a certificate")
+	flags.BoolVar(&keep, "keep-names", true, "when --force replaces a certificate, keep its DNS names and IP addresses, in addition to those in --name")
 	flags.StringVar(&dir, "out", "", "directory to write to (default a subdirectory of --dir named after --id)")
 	registerPlace(&place, flags, ca.CertificateDays)
 	return command

@@ -19,7 +19,7 @@ func pkiRenewCommand() *cobra.Command {
 		Long: `Renew admin.kubeconfig and the certificates of all nodes that "leasehold init" created. Each node has a server certificate, a peer
 certificate and, with kubeadm, a certificate for its etcd port.
 
-Run this command where you ran init, and then run "leasehold config deliver".
+Run this command in the directory where you ran init, and then run "leasehold config deliver".
 
 The certificates have the same names and validity period as before, and the nodes reload them without a restart. For hosts without ssh, the
 new files are in HOST-renewed.tar.
@@ -63,9 +63,9 @@ To renew one node or change its names, use "leasehold pki node --force". To rene
 	registerAuthorities(&i.Place, command.Flags())
 	command.Flags().IntVar(&i.Place.Days, "days", ca.CertificateDays, "validity of the new certificates, in days; if not set, the previous validity is kept")
 	command.Flags().StringVar(&i.Kubeadm, "kubeadm", "", "kubeadm's certificate directory (default the directory that \"leasehold init\" used)")
-	command.Flags().BoolVar(&clients, "clients", false, "renew the client certificates that are due, instead of the node certificates")
+	command.Flags().BoolVar(&clients, "clients", false, "renew client certificates instead of node certificates; only those due for renewal are renewed")
 	command.Flags().BoolVar(&dryRun, "dry-run", false, "list the certificates that are due for renewal, without renewing them; requires --clients")
-	command.Flags().BoolVar(&ifDue, "if-due", false, "renew the node and admin certificates only if they are due, and write the script renew.sh in --dir to install them; intended for a daily job")
+	command.Flags().BoolVar(&ifDue, "if-due", false, "renew the node and admin certificates only if they are due; also writes renew.sh to --dir, a script that installs them. Intended for a daily job")
 	command.MarkFlagsMutuallyExclusive("clients", "if-due")
 	return command
 }

@@ -13,7 +13,7 @@ import (
 
 func registerPerson(p *ca.Person, flags *pflag.FlagSet) {
 	flags.StringVar(&p.User, "user", "", "name of the user")
-	flags.StringArrayVar(&p.Groups, "group", nil, "group to put the user in; the group system:masters has all permissions. If not set, a renewal with --force keeps the previous groups")
+	flags.StringArrayVar(&p.Groups, "group", nil, "group to put the user in; the group system:masters has all permissions. If you renew with --force and omit this flag, the user keeps the previous groups")
 }
 
 func pkiUserCommand() *cobra.Command {

@@ -119,7 +119,7 @@ The load balancer is configured only by flags. It does not read the LEASEHOLD_* 
 	setting.List(flags, &config.ForwardPorts, "forward-port", "forward connections to this port on the nodes, such as the etcd port, instead of the API port. Specify one port for all backends, or one per backend. Health checks still use the API port")
 	flags.StringVar(&caFile, "ca-file", "", "PEM file with the CA of the nodes' serving certificates (required without --kubeconfig)")
 	flags.IntVar(&config.MaxConnections, "max-connections", defaultMaxConnections, "maximum number of client connections; once it is reached, a new connection replaces an idle one or waits. Lowered automatically if the open file limit is too small")
-	flags.DurationVar(&config.ElectionTimeout, "election-timeout", cluster.DefaultElectionTimeout, "the nodes' --election-timeout, from which the load balancer derives its timeouts")
+	flags.DurationVar(&config.ElectionTimeout, "election-timeout", cluster.DefaultElectionTimeout, "set this to the nodes' --election-timeout; the proxy derives its own timeouts from it")
 	flags.DurationVar(&config.Interval, "interval", 0, "interval between health checks of a node (default half of --election-timeout)")
 	flags.DurationVar(&config.Timeout, "timeout", 0, "timeout for a health check or a connection attempt (default twice --election-timeout)")
 	flags.StringVar(&observe, "metrics-listen", "", "host:port to serve /metrics, /livez and /readyz on, over plain HTTP without authentication (default none)")
@@ -145,7 +145,7 @@ func chooseBackends(config *Config, nodes *nodeFile, caFile string) (err error) 
 	case caFile != "" || len(config.Backends) > 0:
 		return errors.New("--kubeconfig: cannot be combined with --backends or --ca-file")
 	case len(config.ForwardPorts) > 1:
-		return errors.New("--forward-port: specify one port with --kubeconfig, because the list of backends can change")
+		return errors.New("--forward-port: specify one port, not several: with --kubeconfig, the list of backends can change")
 	}
 	if err := nodes.configure(config); err != nil {
 		return fmt.Errorf("--kubeconfig: %w", err)

@@ -131,7 +131,7 @@ func nodesIn(raw *api.Config, path, contextName string) (nodeList, error) {
 		}
 	}
 	if len(nodes) == 0 {
-		return nil, fmt.Errorf("no backends found: %q has no node-* contexts in the same cluster as %q. The proxy needs one for each node. Create the file with `leasehold kubeconfig`, or use --backends",
+		return nil, fmt.Errorf("no backends found: %q has no node-* contexts in the same cluster as the current context, %q. The proxy needs one context for each node. Create the file with `leasehold kubeconfig`, or use --backends",
 			path, raw.CurrentContext)
 	}
 	return nodes, nil

@@ -15,9 +15,9 @@ import (
 
 var (
 	upMetric = prometheus.NewDesc("leasehold_proxy_backend_up",
-		"Whether the node reports that it is ready, and so receives connections. Absent while health checks are paused because no client is connected.", []string{"backend"}, nil)
+		"1 if the node reports that it is ready; the proxy then sends connections to it. Absent while health checks are paused because no client is connected.", []string{"backend"}, nil)
 	successMetric = prometheus.NewDesc("leasehold_proxy_backend_last_success_timestamp_seconds",
-		"When the node last reported that it is ready, as a Unix timestamp; 0 if it never has. Absent while health checks are paused because no client is connected.", []string{"backend"}, nil)
+		"Unix time at which the node last reported ready; 0 if it never has. While no client is connected, health checks pause and this metric is absent.", []string{"backend"}, nil)
 	openMetric = prometheus.NewDesc("leasehold_proxy_connections",
 		"Client connections that are open to the node.", []string{"backend"}, nil)
 	takenMetric = prometheus.NewDesc("leasehold_proxy_connections_total",

@@ -21,7 +21,7 @@ func notices(info *debug.BuildInfo) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	text := []byte("Leasehold contains these modules, and Go's standard library, whose licence is that of golang.org/x/sys.\n")
+	text := []byte("Leasehold contains the modules below and Go's standard library. The standard library has the same licence as golang.org/x/sys.\n")
 	for line := range strings.Lines(list) {
 		module, dir, _ := strings.Cut(strings.TrimSpace(line), "\t")
 		entries, err := os.ReadDir(dir)

@@ -144,7 +144,7 @@ func (m *settingsMonitor) fileAndClockDifferences() (differs map[string][]string
 
 var (
 	configDiffers = prometheus.NewDesc("leasehold_config_differs", "Number of members whose copy of a configuration file differs from this node's. The label is the file's flag, such as rbac-path.", []string{"flag"}, nil)
-	clockDiffers  = prometheus.NewDesc("leasehold_clock_difference_seconds", "Lower bound on the largest difference between this node's clock and another member's.", nil, nil)
+	clockDiffers  = prometheus.NewDesc("leasehold_clock_difference_seconds", "Largest clock difference between this node and any other member. The true difference may be larger.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.

@@ -56,7 +56,7 @@ func (ac *accessControl) addDelegatedAuthorization(config Config) error {
 		Failed: func(err error) {
 			ac.accessReviews.recordFailure(err)
 			logLimit.Do(func() {
-				ac.logger.Error("SubjectAccessReview to the cluster in --authorization-kubeconfig failed; requests that local RBAC does not allow get 503", "error", err)
+				ac.logger.Error("SubjectAccessReview to the cluster in --authorization-kubeconfig failed; returning 503 for requests that local RBAC does not allow", "error", err)
 			})
 		},
 	}

@@ -176,7 +176,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.DataDir, "data-dir", "", "directory for the Raft log and snapshots (required)")
 	flags.StringVar(&c.Listen, "listen", "127.0.0.1:7443", "host:port to listen on for API requests")
 	flags.StringVar(&c.AdvertiseURL, "advertise-url", "",
-		"URL at which clients reach this node (default https:// and the address of --listen)")
+		"URL at which clients reach this node (default https:// followed by the --listen address)")
 	flags.StringVar(&c.TLSCertFile, "tls-cert-file", "", "PEM file with the serving certificate of the API (required)")
 	flags.StringVar(&c.TLSKeyFile, "tls-private-key-file", "", "PEM file with the private key for --tls-cert-file (required)")
 	flags.StringVar(&c.ClientCAFile, "client-ca-file", "",
@@ -198,7 +198,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 		"treat requests without credentials as the user system:anonymous instead of responding with 401")
 	flags.StringVar(&c.PeerListen, "peer-listen", "127.0.0.1:7543", "host:port to listen on for traffic from the other nodes")
 	flags.StringVar(&c.PeerAdvertise, "peer-advertise", "",
-		`host:port at which the other nodes reach this one, or "none" if they each reach it at a different address `+
+		`host:port that the other nodes use to reach this node; set to "none" if different nodes must use different addresses for it `+
 			"(default this node's address in --initial-cluster, otherwise --peer-listen)")
 	setting.Pairs(flags, &c.InitialCluster, "initial-cluster",
 		"members of a new cluster and their peer addresses, as ID=HOST:PORT,...; must be the same on all nodes "+
@@ -207,9 +207,9 @@ func (c *Config) register(flags *pflag.FlagSet) {
 		"peer addresses (host:port) of existing members, through which a node with an empty data directory joins the cluster")
 	flags.BoolVar(&c.JoinAsNonvoter, "join-as-nonvoter", false, `remain a non-voter after joining with --join, until "leasehold cluster promote" is run`)
 	flags.IntVar(&c.PromoteAt, "promote-at", 0,
-		"number of reachable members at which all non-voters are promoted to voters. For example, with --promote-at=3 and --join-as-nonvoter, a cluster grows from one voter straight to three (default never)")
+		"promote all non-voters to voters once this many members are reachable. For example, with --promote-at=3 and --join-as-nonvoter, a cluster grows from one voter straight to three (default never)")
 	flags.StringVar(&c.BootstrapMarker, "bootstrap-marker-file", "",
-		"file outside the data volume that marks the cluster as created; a node with an empty data directory uses --join if the file exists, and otherwise --initial-cluster")
+		"file that records that the cluster has been created; keep it outside the data volume. A node with an empty data directory uses --join if this file exists, and --initial-cluster if it does not")
 	flags.StringVar(&c.podUID, "pod-uid", "",
 		"UID of this node's Pod in a StatefulSet; lets the node rejoin the cluster automatically after losing its volume, or after a recovery from quorum loss")
 	flags.StringVar(&c.podKubeconfig, "pod-kubeconfig", "", "administrator's kubeconfig with a context for each Pod of the StatefulSet; used with --pod-uid")

@@ -21,12 +21,12 @@ import (
 
 func TestMoveFlagsThatCannotWorkAreNamed(t *testing.T) {
 	for fault, move := range map[string]MoveConfig{
-		`"host1:2379" is not https://host:port`:     {Endpoints: []string{"host1:2379"}},
-		`"https://host1" is not https://host:port`:  {Endpoints: []string{"https://host1"}},
-		"all endpoints must use the same scheme":    {Endpoints: []string{"https://a:1", "http://b:1"}},
-		"--move-etcd-cacert: requires":              {Endpoints: []string{"http://a:1"}, CACert: "file"},
-		"must be set together with --move-etcd-key": {Endpoints: []string{"https://a:1"}, Cert: "file"},
-		"endpoints: requires --etcd-list":           {Endpoints: []string{"https://a:1/"}},
+		`"host1:2379" is not of the form https://host:port`:    {Endpoints: []string{"host1:2379"}},
+		`"https://host1" is not of the form https://host:port`: {Endpoints: []string{"https://host1"}},
+		"all endpoints must use the same scheme":               {Endpoints: []string{"https://a:1", "http://b:1"}},
+		"--move-etcd-cacert: requires":                         {Endpoints: []string{"http://a:1"}, CACert: "file"},
+		"must be set together with --move-etcd-key":            {Endpoints: []string{"https://a:1"}, Cert: "file"},
+		"endpoints: requires --etcd-list":                      {Endpoints: []string{"https://a:1/"}},
 	} {
 		config := alone(t)
 		config.Move = move

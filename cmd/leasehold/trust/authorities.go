@@ -46,7 +46,7 @@ func parseAuthorities(file File, data []byte) (*Authorities, error) {
 		a.pool.AddCert(one.Certificate)
 		a.certificates = append(a.certificates, one.Certificate)
 		if !signs(one.Certificate) {
-			a.warnings = append(a.warnings, fmt.Sprintf("%s: line %d: %s is not a CA: only this certificate is trusted, not those that it signed", file, one.Line, one.Subject))
+			a.warnings = append(a.warnings, fmt.Sprintf("%s: line %d: %s is not a CA: the certificate itself is trusted, but certificates signed by it are not", file, one.Line, one.Subject))
 		}
 	}
 	return a, nil

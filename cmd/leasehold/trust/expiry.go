@@ -77,11 +77,11 @@ var (
 	daysLeft = prometheus.NewDesc("leasehold_certificate_days_left",
 		"Days until the earliest expiry among the certificates loaded from a file; negative once a certificate has expired.", []string{"certificate"}, nil)
 	warningDays = prometheus.NewDesc("leasehold_certificate_warning_days",
-		"The node logs expiry warnings when leasehold_certificate_days_left is below this value: 30 days, or a quarter of the certificate's lifetime if that is less.", []string{"certificate"}, nil)
+		"Threshold for expiry warnings: 30 days or a quarter of the certificate's lifetime, whichever is less. The node logs warnings when leasehold_certificate_days_left is below it.", []string{"certificate"}, nil)
 	reloadFailures = prometheus.NewDesc("leasehold_certificate_reload_failures_total",
 		"Failed reloads of changed certificate files.", []string{"certificate"}, nil)
 	stale = prometheus.NewDesc("leasehold_certificate_stale",
-		"1 if the certificate's files are invalid, so the node still uses the last valid version.", []string{"certificate"}, nil)
+		"1 if the certificate's files on disk are invalid. The node keeps using the last valid certificate.", []string{"certificate"}, nil)
 )
 
 // Describe implements prometheus.Collector.

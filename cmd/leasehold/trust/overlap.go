@@ -78,7 +78,7 @@ func (k *Keeper) findOverlaps(now inUse) []Overlap {
 		{proxies, peers, "a front proxy can authenticate as a node, or a node as a front proxy", ofNodes, false},
 		{etcd, peers, "an etcd client can authenticate as a node, or a node as an etcd client", ofNodes, false},
 		// --etcd-client-names guards the etcd port alone: at the API, every certificate counts with its groups.
-		{users, etcd, "an etcd client can authenticate as a user, and a user listed in --etcd-client-names can authenticate as an etcd client", "give the etcd clients their own root CA", false},
+		{users, etcd, "an etcd client's certificate also works on the API port, and a user's certificate also works on the etcd port if --etcd-client-names lists that user", "give the etcd clients their own root CA", false},
 		{users, proxies, "users and front proxies cannot be distinguished", ofProxies, k.config.FrontProxyNamed},
 		{etcd, proxies, "etcd clients and front proxies cannot be distinguished", ofProxies, k.config.FrontProxyNamed},
 	} {
@@ -89,7 +89,7 @@ func (k *Keeper) findOverlaps(now inUse) []Overlap {
 		cause := known.Overlap(pair.a.file.String(), pair.a.authorities.Certificates(), pair.b.file.String(), pair.b.authorities.Certificates())
 		if cause != "" && !pair.byName {
 			all = append(all, Overlap{[2]string{pair.a.file.Flag, pair.b.file.Flag}, fmt.Sprintf(
-				"%s, so %s. If each kind of certificate has its own intermediate CA, keep only that CA in its CA file. Otherwise, %s. Changed files are reloaded without a restart",
+				"%s, so %s. If the two kinds of certificate have separate intermediate CAs, keep only the matching intermediate CA in each CA file. Otherwise, %s. Changed files are reloaded without a restart",
 				cause, pair.harm, pair.remedy)})
 		}
 	}

@@ -59,7 +59,7 @@ func parsePair(certFile, keyFile File, cert, key []byte) (*tls.Certificate, erro
 			case err == nil && i == 0:
 				return &pair, nil
 			case err == nil:
-				return nil, fmt.Errorf("%s: the key in %s belongs to the certificate in line %d, which must come first in the certificate file", certFile, keyFile, chain[i].Line)
+				return nil, fmt.Errorf("%s: the key in %s belongs to the certificate in line %d, which must come first: move that certificate to the top of its file", certFile, keyFile, chain[i].Line)
 			case !strings.Contains(err.Error(), "does not match"):
 				// Any other error of the library is about the form of the key.
 				return nil, fmt.Errorf("%s: line %d: not a usable private key for the certificate in %s: %w", keyFile, key.Line, certFile, err)

@@ -88,7 +88,7 @@ func (k *Keeper) checkEtcdIssuer(chain []*x509.Certificate) (reason string, like
 	case k.signedBy(chain, k.peer.value().authorities):
 		reason += ", and looks like a certificate of the peer port"
 	}
-	return fmt.Sprintf("%s. kube-apiserver accepts this certificate only if its --etcd-cafile contains the issuer %q. Otherwise, replace this certificate with one from etcd's CA",
+	return fmt.Sprintf("%s. kube-apiserver accepts this certificate only if its --etcd-cafile contains the issuer %q. If that file lacks the issuer, replace this certificate with one from etcd's CA",
 		reason, chain[0].Issuer), false
 }
 

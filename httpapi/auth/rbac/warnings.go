@@ -36,7 +36,7 @@ func (m *Manifests) warnings(all *Manifests) []string {
 	aggregation := newAggregation(all.ClusterRoles)
 	for _, one := range m.ClusterRoles {
 		if one.Object.AggregationRule != nil && aggregation.overruled(one.Object) {
-			found = append(found, fmt.Sprintf("%s: ClusterRole %q: its rules are ignored because it has an aggregationRule, and the aggregated ClusterRoles grant fewer permissions. Add the missing ClusterRoles, or remove the aggregationRule", one.Source, one.Object.Name))
+			found = append(found, fmt.Sprintf("%s: ClusterRole %q: its rules are ignored because it has an aggregationRule. The ClusterRoles that it aggregates do not grant all the permissions in those rules. Add the missing ClusterRoles, or remove the aggregationRule", one.Source, one.Object.Name))
 		}
 		found = append(found, ruleWarnings(one.Source, fmt.Sprintf("ClusterRole %q", one.Object.Name), one.Object.Rules)...)
 	}
@@ -137,7 +137,7 @@ func ruleFaults(rule *rbacv1.PolicyRule) []string {
 	}
 	if !mine {
 		if slices.Contains(rule.Resources, leases) && slices.Contains(rule.APIGroups, "") {
-			found = append(found, fmt.Sprintf(`leases are in the API group %q, not in ""`, leasesGroup))
+			found = append(found, fmt.Sprintf(`leases are in the API group %q, not in "" (the core group)`, leasesGroup))
 		}
 		return found
 	}

@@ -24,9 +24,9 @@ func NewMetrics() *Metrics {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Name: "leasehold_coordinated_" + name, Help: help})
 	}
 	m := &Metrics{
-		elections: vector("elections_total", "Coordinated leader election actions, by decision: elected (holder set), preferred (preferredHolder set), cleared (preferredHolder removed), ended (Lease deleted) or trouble (nobody electable). "+
-			"Outcomes: done, refused (write conflict) or failed. Outcomes of trouble: no_answer (no candidate responds) or strategies_disagree.", "decision", "outcome"),
-		pings: vector("pings_total", "Liveness pings of LeaseCandidates (writes of spec.pingTime), by outcome: sent, refused (write conflict) or failed. Each sent ping is counted again later, as answered or silent (no response).", "outcome"),
+		elections: vector("elections_total", "Coordinated leader election actions, by decision: elected (holder set), preferred (preferredHolder set), cleared (preferredHolder removed), ended (Lease deleted) or trouble (no candidate can be elected). "+
+			"The outcome label is done, refused (write conflict) or failed. If the decision is trouble, the outcome is instead no_answer (no candidate responds) or strategies_disagree.", "decision", "outcome"),
+		pings: vector("pings_total", "Liveness pings of LeaseCandidates (writes of spec.pingTime), by outcome: sent, refused (write conflict) or failed. A sent ping is later also counted under the outcome answered or, if there was no response, silent.", "outcome"),
 		removed: vector("candidates_removed_total", "Deletions of expired LeaseCandidates, by outcome: done, refused (the candidate was renewed first) or failed.",
 			"outcome"),
 		leases: gauge("leases", "Leases under coordinated leader election. Only the Raft leader counts them; other nodes report 0."),

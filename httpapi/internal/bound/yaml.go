@@ -34,13 +34,13 @@ func YAML(body []byte) error {
 		return err
 	}
 	if tagDirectives(text) > MaxTagDirectives {
-		return exceeded("more than %d bytes in the %%TAG directives of YAML", MaxTagDirectives)
+		return exceeded("more than %d bytes of YAML %%TAG directives", MaxTagDirectives)
 	}
 	switch count, comments := indicators(text); {
 	case comments > MaxComments:
 		return exceeded("more than %d comments in YAML", MaxComments)
 	case count > MaxIndicators:
-		return exceeded("more than %d of the characters ',:?-[{#' in YAML; JSON has no such limit", MaxIndicators)
+		return exceeded("more than %d of the characters ',:?-[{#' in the YAML body; send JSON instead, which has no such limit", MaxIndicators)
 	case count <= MaxDepth && IsSmall(text) && !bytes.Contains(text, []byte("*")):
 		return nil
 	}

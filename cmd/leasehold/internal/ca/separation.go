@@ -72,7 +72,7 @@ func (r Role) LeftOut() []*x509.Certificate {
 // Tell prints how the trusted authorities, which are written to path, differ from the authority's file.
 func (r Role) Tell(out io.Writer, path string) {
 	for _, c := range r.LeftOut() {
-		fmt.Fprintf(out, "%s omits the parent CA %q, because nodes would then trust every CA that it signed. To trust another intermediate CA, add its certificate to %s\n", path, c.Subject, r.By.Files.Cert)
+		fmt.Fprintf(out, "%s omits the parent CA %q, because including it would make the nodes trust every CA that it signed. To trust another intermediate CA, add its certificate to %s\n", path, c.Subject, r.By.Files.Cert)
 	}
 	if r.former != nil {
 		fmt.Fprintf(out, "%s keeps the previous CA %q until the next renewal. Copy this CA file to all nodes before you install the new certificates\n", path, r.former.Subject)

@@ -53,8 +53,8 @@ func checkCommand(node NodeCheck) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "check",
 		Short: "Check that a Helm upgrade or rollback keeps the quorum",
-		Long: `Check a Helm upgrade or rollback. The check fails if the nodes could not start, quorum would be lost, or a requested restore
-would be skipped. If a safe change deletes Pods, the command also removes their nodes from the Leasehold cluster.`,
+		Long: `Check a Helm upgrade or rollback. The check fails if the change would prevent the nodes from starting, lose quorum, or skip a requested restore.
+If the check passes and the change deletes Pods, the command also removes their nodes from the Leasehold cluster.`,
 		Example: `  # Prepare a change to three replicas
   leasehold chart check -n locks --name leasehold --selector app=leasehold \
     --domain leasehold-peers.locks.svc.cluster.local --ca-dir /etc/leasehold \
@@ -95,11 +95,11 @@ would be skipped. If a safe change deletes Pods, the command also removes their 
 	flags.StringVar(&c.template, "template", "", "checksum of the Pod template after the Helm upgrade or rollback")
 	flags.VisitAll(func(flag *pflag.Flag) { _ = command.MarkFlagRequired(flag.Name) }) // fails only for an unknown flag
 	flags.DurationVar(&c.wait, "wait", 15*time.Second, "how long to wait for the Helm change to become safe before failing")
-	flags.StringArrayVar(&revoked, "revoke", nil, "line that the Helm upgrade adds to the certificate revocation list")
+	flags.StringArrayVar(&revoked, "revoke", nil, "entry that the Helm upgrade will add to the list of revoked certificates")
 	flags.StringVar(&inUseDir, "in-use-dir", "/etc/leasehold-in-use", "directory with the nodes' current certificates, one SECRET.pem file per Secret; the check fails if --revoke lists one of them")
 	flags.StringVar(&config, "node-config", "", "configuration file that a node will use after the Helm upgrade or rollback")
 	flags.StringArrayVar(&mounts, "mount", nil, "path mounted in the nodes' Pods but not in this Job's Pod; the check assumes that files under it exist")
-	flags.StringArrayVar(&writable, "writable-mount", nil, "like --mount, for a directory in which the nodes can write")
+	flags.StringArrayVar(&writable, "writable-mount", nil, "writable directory mounted in the nodes' Pods but not in this Job's Pod; see --mount")
 	flags.StringVar(&c.runningDir, "running-dir", "", "directory where the nodes' current ConfigMap (before the change) is mounted")
 	flags.StringVar(&c.ownPod, "pod", "", "name of the Pod that runs this check; the check assumes that the nodes will use this Pod's image")
 	flags.StringArrayVar(&c.rerun, "rerun", nil, "name of a Job to delete if the check passes, so that Helm creates and runs the Job again")

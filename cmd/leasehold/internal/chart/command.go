@@ -89,7 +89,7 @@ func restoreCommand(snapshot *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use:   "restore FILE DATA-DIR ID INITIAL-CLUSTER",
 		Short: "Restore a backup into the first Pod's volume",
-		Long: `Restore a backup, as "leasehold snapshot restore" does. Previously restored data is overwritten only if no node has used it yet.
+		Long: `Restore a backup, as "leasehold snapshot restore" does. If DATA-DIR holds an earlier restore, it is overwritten only if no node has used it yet.
 If FILE does not exist, the error lists the files in its directory.`,
 		Example: `  # Prepare the volume of a single node
   leasehold chart restore /backup/leases.backup /var/lib/leasehold n0 n0=n0:7543`,

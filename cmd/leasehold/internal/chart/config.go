@@ -33,7 +33,7 @@ func checkMounts(config, running string, mounts, writable []string) error {
 			volume, usable = "writable volume", !filepath.IsAbs(path) || under("/dev")
 		}
 		if !usable && !slices.ContainsFunc(writable, under) && known[path] == "" {
-			missing = append(missing, fmt.Errorf("config.%s: the Pods have no %s for %q; correct the path, or add a mount to extraVolumeMounts", key, volume, path))
+			missing = append(missing, fmt.Errorf("config.%s: no %s in the Pods contains the path %q; correct the path, or add a mount to extraVolumeMounts", key, volume, path))
 		}
 	}
 	return errors.Join(missing...)

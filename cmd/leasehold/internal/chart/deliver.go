@@ -62,8 +62,8 @@ func deliverCommand() *cobra.Command {
 			return errors.Join(failures...)
 		},
 	}
-	command.Flags().StringVar(&service, "service", "", "name of a Service in SOURCE-NAMESPACE; in --kubeconfig-text, the Service's DNS name is replaced with its ClusterIP")
-	command.Flags().StringVar(&kubeconfig, "kubeconfig-text", "", "value for the key \"kubeconfig\" in each Secret; if empty, the key is removed")
+	command.Flags().StringVar(&service, "service", "", "name of a Service in SOURCE-NAMESPACE. Its ClusterIP replaces its DNS name in the value of --kubeconfig-text")
+	command.Flags().StringVar(&kubeconfig, "kubeconfig-text", "", "kubeconfig contents to store in each copied Secret, under the key \"kubeconfig\"; if empty, that key is removed")
 	command.MarkFlagsRequiredTogether("service", "kubeconfig-text")
 	return command
 }

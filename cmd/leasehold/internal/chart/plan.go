@@ -77,7 +77,7 @@ func (c change) plan(now release) (remove []string, err error) {
 	case now.members == nil && shrinks && !running:
 		return nil, fmt.Errorf("replicas cannot be lowered without a quorum: %w\nif the release has never been ready, uninstall it and install it again", now.noQuorum)
 	case now.members == nil && (rolls || shrinks) && running:
-		return nil, fmt.Errorf("the change would restart or delete Pods, which requires a reachable cluster with a quorum: %w", now.noQuorum)
+		return nil, fmt.Errorf("the change would restart or delete Pods, but the cluster is unreachable or has no quorum: %w", now.noQuorum)
 	case now.members == nil:
 		return nil, nil
 	}

@@ -62,7 +62,7 @@ func (p *secretPlan) prepare(ctx context.Context, clients, peers family, out io.
 		if ofClients.by.TryName(p.service.String(), p.now) == nil {
 			server.IPAddresses = append(server.IPAddresses, p.service)
 		} else {
-			fmt.Fprintf(out, "warning: the CA in secret %s is not permitted to sign the ClusterIP %s, so clients that connect to this IP address must set tls-server-name in their kubeconfig\n", clients.authority, p.service)
+			fmt.Fprintf(out, "warning: the CA in secret %s is not permitted to sign certificates for the ClusterIP %s. Clients that connect to this IP address must set tls-server-name in their kubeconfig\n", clients.authority, p.service)
 		}
 	}
 	trusted.Users.Tell(out, "ca.crt of secret "+clients.leaves[0].secret)

@@ -73,7 +73,7 @@ Outside a Pod, --kubeconfig is required. KUBECONFIG and ~/.kube/config are not u
 	flags.StringVar(&f.service, "service", "", "Service whose ClusterIP is added to the serving certificate, if the CA's name constraints permit it")
 	flags.StringArrayVar(&f.users, "user", nil, "user to create a client certificate for, as USER or USER=GROUP,GROUP")
 	flags.IntVar(&f.days, "days", ca.CertificateDays, "validity of new certificates, in days; a certificate expires no later than its CA")
-	flags.StringVar(&f.revocationSecret, "revocation-secret", "", "Secret with a revocation list in the key revoked.txt; revoked certificates are replaced")
+	flags.StringVar(&f.revocationSecret, "revocation-secret", "", "Secret that holds a revocation list under the key revoked.txt; this command replaces any certificate that the list revokes")
 	return command
 }
 

@@ -123,7 +123,7 @@ func (d *Delivery) rejection() error {
 	missing := d.ids(func(h *Host) bool { return h.New && h.err != nil })
 	switch {
 	case !slices.ContainsFunc(d.Hosts, (*Host).reachedMember) && slices.ContainsFunc(d.Hosts, func(h *Host) bool { return !h.New }):
-		return errors.New("none of the cluster's existing hosts could check the change")
+		return errors.New("failed to validate the change: the check could not run on any of the cluster's existing hosts")
 	case len(rejecting) > 0 && d.Only == "":
 		return fmt.Errorf("the bundle was rejected by %s", strings.Join(rejecting, ", "))
 	case len(rejecting) > 0 && d.DryRun:
@@ -253,7 +253,7 @@ func (d *Delivery) findings(h *Host) []string {
 	case h.err != nil:
 		return []string{"not checked: " + h.err.Error()}
 	case h.unchecked():
-		return []string{"warning: not checked, because the host's version of leasehold cannot preview a bundle; upgrade leasehold there"}
+		return []string{"warning: not checked, because the host's version of leasehold cannot preview configuration changes; upgrade leasehold on that host"}
 	}
 	r := h.report
 	var lines []string

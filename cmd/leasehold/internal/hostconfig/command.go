@@ -61,9 +61,9 @@ Without --force, the command changes nothing if:
 	flags.BoolVar(&dryRun, "dry-run", false, "only check the bundle and print the changes; exit with 0 if nothing would change, 3 if something would, and 4 if a user would lose a permission")
 	flags.StringVarP(&format, "output", "o", "", "output format for --dry-run: \"json\" prints one line of JSON")
 	flags.BoolVar(&i.force, "force", false, "install the bundle even if the safety checks fail; locally edited files are backed up")
-	flags.StringVar(&i.only, "only", "", `the only part of the bundle to install: "revocations" (newly revoked certificates) or "certificates" (the node's renewed certificates). Works even if the host has local edits`)
+	flags.StringVar(&i.only, "only", "", `install only one part of the bundle: "revocations" (newly revoked certificates) or "certificates" (the node's renewed certificates). Works even if the host has local edits`)
 	flags.StringArrayVar(&i.unrevoke, "unrevoke", nil, "user, node ID or certificate fingerprint that the bundle is allowed to remove from the revocation list")
-	flags.StringVar(&i.removed, "removed", "", "ID of a node that the safety checks treat as already removed from the cluster; use with --dry-run or --only")
+	flags.StringVar(&i.removed, "removed", "", "run the safety checks as if the node with this ID had already been removed from the cluster; use with --dry-run or --only")
 	flags.StringVar(&i.root, "root", "", rootUsage)
 	return command
 }

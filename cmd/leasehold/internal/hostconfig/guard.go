@@ -117,7 +117,7 @@ func (i *installer) guardEdits() error {
 	case len(inUse) == 0, i.next.Adopted == i.host.State():
 		return nil
 	case i.host.Installed == nil:
-		return fmt.Errorf("the files of %s have not been adopted (imported) into the pki directory, and may have local edits\nto keep the edits, %s", i.next.Node, remedy)
+		return fmt.Errorf("%s may have local edits: its files have not been adopted (imported) into the pki directory\nto keep the edits, %s", i.next.Node, remedy)
 	}
 	return fmt.Errorf("%s has local edits in %s\nto keep them, %s", i.next.Node, i.short(inUse), remedy)
 }

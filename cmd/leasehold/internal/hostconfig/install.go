@@ -101,7 +101,7 @@ func (i *installer) run(ctx context.Context, path string) error {
 		i.say("warning: continuing because of --force: %v", problem)
 	}
 	for _, entry := range i.revoked.lacking {
-		i.say("kept the revocation of %s, although it is not in the bundle", entry)
+		i.say("kept the revocation of %s, although it is not in the configuration being installed", entry)
 	}
 	if err := i.write(); err != nil {
 		return err

@@ -106,7 +106,7 @@ func (r revocations) appendEntries(list []byte, entries []revocation.Entry) []by
 func (r revocations) guard() error {
 	var faults []error
 	for _, entry := range r.lacking[:min(len(r.lacking), 20)] {
-		faults = append(faults, fmt.Errorf("the bundle lacks the revocation of %s, so it may be from an outdated copy of the pki directory\n"+
+		faults = append(faults, fmt.Errorf("the bundle lacks the revocation of %s, so the bundle may have been built from an outdated copy of the pki directory\n"+
 			"  run `leasehold config adopt` to keep the revocation, or add --unrevoke %s to undo it", entry, printable.ShellWord(entry.Name)))
 	}
 	return errors.Join(faults...)

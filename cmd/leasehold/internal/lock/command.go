@@ -117,15 +117,15 @@ func Command() *cobra.Command {
 	flags := command.Flags()
 	flags.DurationVar(&o.duration, "duration", shortestDuration,
 		"Lease duration (15s to 24h, in whole seconds): how long others wait to take over if the holder stops renewing")
-	flags.DurationVar(&o.wait, "wait", 0, "how long to wait for the Lease, such as 0 or 5m; if another client is still renewing it then, exit with status 75 (default no limit)")
+	flags.DurationVar(&o.wait, "wait", 0, "how long to wait for the Lease, such as 0 or 5m; exit with status 75 if another client is still renewing the Lease after this time (default no limit)")
 	flags.DurationVar(&o.gracePeriod, "grace-period", defaultGracePeriod,
-		"how long child processes may keep running after the command exits; the Lease stays held meanwhile. Also applies if a signal such as SIGTERM stopped the command")
+		"how long child processes may keep running after the command exits or is stopped by a signal such as SIGTERM. The Lease stays held during this time")
 	flags.BoolVar(&o.keepDetached, "keep-detached", false,
-		"leave the command's detached (setsid) processes running after the Lease is released, such as gpg-agent or a shared ssh connection; applies only if the command exits on its own")
+		"let the command's detached (setsid) processes, such as gpg-agent or a shared ssh connection, keep running after the Lease is released. Applies only if the command exits on its own")
 	flags.StringVar(&o.signalMode, "signal-mode", signalGroup,
 		`where to forward signals: "group" (the command's process group) or "command" (only the command's own process). With "command", HUP, USR1 and USR2 are ignored while waiting for the Lease`)
 	flags.StringVar(&o.once, "once", "",
-		"key that identifies this run, such as today's date. The command runs at most once per key, even if it fails. It is also skipped if the key sorts before the previous run's key")
+		"key that identifies this run, such as today's date. The command is skipped if it already ran with this key (even if it failed), or if this key sorts before the previous run's key")
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "print only warnings and errors")
 	flags.StringVarP(&o.namespace, "namespace", "n", "", "namespace of the Lease (default the kubeconfig context's namespace, or \"default\")")
 	return command

@@ -49,7 +49,7 @@ var RaftDocs = map[string]Doc{
 	"raft_state_leader":                    {"counter", "", "Transitions of this node to leader."},
 	"raft_thread_fsm_saturation":           {"summary", "", "Share of time that the state machine's goroutine is busy, from 0 to 1."},
 	"raft_thread_main_saturation":          {"summary", "", "Share of time that Raft's main goroutine is busy, from 0 to 1."},
-	"raft_transition_heartbeat_timeout":    {"counter", "", "Timeouts of this follower while it waited for a leader's heartbeat."},
+	"raft_transition_heartbeat_timeout":    {"counter", "", "Times that this follower timed out waiting for a leader's heartbeat."},
 	"raft_transition_leader_lease_timeout": {"counter", "", "Times that this leader stepped down because it could not reach a quorum."},
 	"raft_verify_leader":                   {"counter", "", "Requests to confirm this node's leadership with a quorum."},
 }

@@ -78,7 +78,7 @@ func clusterInfo() *prometheus.Desc {
 
 func formerServing() *prometheus.Desc {
 	return prometheus.NewDesc("leasehold_former_member_serving",
-		"1 for each former member that now serves a different cluster. Former members are those from before a recovery or restore. Normally absent.", []string{"address"}, nil)
+		"1 for each node that was a member before a recovery or restore and now serves a different cluster. Normally absent.", []string{"address"}, nil)
 }
 
 // Describe implements prometheus.Collector.

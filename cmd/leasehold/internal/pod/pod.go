@@ -127,7 +127,7 @@ func (p *Pod) prepareOnce(ctx context.Context, config *cluster.Config, first boo
 	if len(silent) > 0 {
 		return true, fmt.Errorf("the volume is empty, and bootstrapping a new cluster requires all Pods: waiting for %s", strings.Join(silent, ", "))
 	}
-	p.Logger.Warn("the volumes of all Pods are empty, so a new cluster starts without Leases")
+	p.Logger.Warn("the volumes of all Pods are empty, so they are starting a new cluster with no Leases")
 	return false, p.seed(ctx, held, config.Initial)
 }
 
@@ -174,7 +174,7 @@ func (p *Pod) RemoveFormerMember(ctx context.Context) error {
 		}
 		if err.Error() != reported {
 			reported = err.Error()
-			p.Logger.Warn("cannot replace the old member yet: this node lost its data, so its old membership must be removed before it can rejoin", "reason", err)
+			p.Logger.Warn("this node lost its data and cannot rejoin yet: its old entry in the member list must be removed first", "reason", err)
 		}
 	}
 	return ctx.Err()

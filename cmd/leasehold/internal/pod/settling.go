@@ -35,7 +35,7 @@ func (p *Pod) reviewSettling(ctx context.Context) {
 		return
 	}
 	if others := p.countOthers(ctx); others.endpoints == 0 && 2*others.settling >= others.all {
-		p.Logger.Info("no longer waiting for DNS caches to expire: no other Pod is ready, so this Pod may report ready now")
+		p.Logger.Info("no other Pod is ready, so this Pod is no longer waiting for DNS caches to expire before it reports ready")
 		p.settledAt.Store(nil)
 	}
 }

@@ -106,7 +106,7 @@ func (b *Borrowed) GiveBack() error {
 		return file.Chown(int(statOf(b.owner).Uid), int(statOf(b.owner).Gid))
 	})
 	if err != nil {
-		return fmt.Errorf("failed to change the owner of new files in %s to %s, who may therefore be unable to use them: %w", b.dir.Name(), b.Owner(), err)
+		return fmt.Errorf("failed to change the owner of new files in %s to %s (that user may be unable to use the files): %w", b.dir.Name(), b.Owner(), err)
 	}
 	return nil
 }

@@ -184,7 +184,7 @@ func (a *Adoption) compare(e *export) error {
 func (a *Adoption) compareWithoutBase(e *export) error {
 	for id, at := range e.settings.Pairs("initial-cluster") {
 		if !a.cluster.knows(id) {
-			return fmt.Errorf("the settings of %s list the node %q at %q, but that node is missing from %s. To fix this:\n  1. add the missing node to that file with \"joined: true\"\n"+
+			return fmt.Errorf("according to the settings on %s, the cluster has a node %q at %q, but that node is missing from %s. To fix this:\n  1. add the missing node to that file with \"joined: true\"\n"+
 				"  2. mark any removed node there with \"retired: true\"\n  3. run `leasehold pki node` for the added node\n  4. run `leasehold config adopt` again", e.Node, id, at, siteFile)
 		}
 	}

@@ -237,7 +237,7 @@ func (c *clientUpdate) issue(record ca.Record) (cert, key []byte, err error) {
 // recreate writes a client's missing file with a new key, below the working directory and without replacing another file.
 func (c *clientUpdate) recreate(record ca.Record) error {
 	if c.by == nil {
-		c.note("warning: the missing file %s of user %q cannot be re-created without the CA's key; create a new file with `leasehold kubeconfig --force`", record.File, record.Name())
+		c.note("warning: the file %s of user %q is missing, and re-creating it requires the CA's key; create a new file with `leasehold kubeconfig --force`", record.File, record.Name())
 		return nil
 	}
 	cert, key, err := c.issue(record)

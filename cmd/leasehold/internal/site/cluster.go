@@ -203,7 +203,7 @@ func (s *Cluster) validate() error {
 			case !s.NoPackage:
 				return fmt.Errorf("duplicate host %s: the .deb or .rpm package runs one node per host; use --no-package to run several", node.API.host)
 			case distance == peerOffset || distance == etcdOffset:
-				return fmt.Errorf("the ports of %s and %s conflict, because a node also uses PORT+%d and PORT+%d", other.API, node.API, peerOffset, etcdOffset)
+				return fmt.Errorf("the ports of %s and %s conflict: a node at HOST:PORT also uses PORT+%d for peers and PORT+%d for the etcd API", other.API, node.API, peerOffset, etcdOffset)
 			}
 		}
 	}

@@ -24,7 +24,7 @@ func (p *plan) addUpdates(kind string, nodes []Node) error {
 	if p.adopted() {
 		return p.bundles().addBundles(kind, nodes...)
 	}
-	p.note("the settings are still only on the hosts, so `leasehold config deliver` will first import them into --dir. Each host needs the same version of leasehold as this machine")
+	p.note("--dir has no copy of the hosts' configuration yet, so `leasehold config deliver` will first import it from the hosts. Each host needs the same version of leasehold as this machine")
 	p.addAdoptionSteps(nodes, "")
 	return nil
 }

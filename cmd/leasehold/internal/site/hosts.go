@@ -155,7 +155,7 @@ func (d *Delivery) checkOptions() error {
 	}
 	for _, id := range d.Add {
 		if d.cluster.node(id) == nil {
-			return fmt.Errorf("--add: node %q is retired or not in %s\nif you have replaced the node or undone its addition, delete the members*.sh script in --dir that names this node", id, siteFile)
+			return fmt.Errorf("--add: node %q is retired or not in %s\nif you have replaced this node or undone adding it, find the members*.sh script in --dir that names the node, and delete that script", id, siteFile)
 		}
 	}
 	return nil

@@ -140,7 +140,7 @@ func (m *Membership) addEtcdPort(node Node, server x509.Certificate) error {
 	}
 	by := m.trusted.Users.By
 	if !fileset.Exists(files.Key) {
-		m.note("etcd's CA key %s does not exist, so the CA %s signs the certificates of the nodes' etcd ports; put both CAs in kube-apiserver's --etcd-cafile", files.Key, by.Files.Cert)
+		m.note("etcd's CA key %s does not exist, so the certificates for the nodes' etcd ports are signed by the CA %s instead. Put both that CA and etcd's CA in kube-apiserver's --etcd-cafile", files.Key, by.Files.Cert)
 	} else if by, err = ca.OpenAuthority(files); err != nil {
 		return err
 	}
@@ -177,10 +177,10 @@ func (m *Membership) tell(added []Node) {
 	case count < 3:
 		m.note("warning: with fewer than 3 nodes, the cluster is unavailable if any node fails")
 	case count%2 == 0:
-		m.note("warning: %d nodes tolerate no more failures than %d; use an odd number", count, count-1)
+		m.note("warning: %d nodes tolerate the same number of failures as %d nodes; use an odd number", count, count-1)
 	}
 	if len(m.cluster.Balancers) == 0 && len(m.cluster.Nodes) > 1 && m.Kubeadm == "" && len(m.members) == 0 {
-		m.note("note: with %s, kubectl uses only the first node; if it is down, use kubectl --context %s", adminFile, m.cluster.contextName(1))
+		m.note("note: %s points kubectl at the first node only; if that node is down, use kubectl --context %s", adminFile, m.cluster.contextName(1))
 	}
 }
 

@@ -88,7 +88,7 @@ func FormerClient(ctx context.Context, place ca.Place, path string, who ca.Perso
 				former.Servers = d.cluster.recordedServers(*record)
 			}
 		case namespace != "default" && !place.Given("namespace"):
-			d.note("warning: this user's other kubeconfig, %s, has the namespace %q; to use the same Leases, rerun with --force and pass that namespace to -n", record.File, namespace)
+			d.note("warning: this user's other kubeconfig, %s, has the namespace %q; if both kubeconfigs should use the same Leases, rerun with --force and set -n to that namespace", record.File, namespace)
 		}
 	}
 	by, _ := place.Clients() // issuing reports an error
@@ -131,7 +131,7 @@ func (d *Dir) recordOf(path string, who ca.Person) (*ca.Record, error) {
 
 func serverContexts(servers []string) ([]kubeconfig.Server, error) {
 	if len(servers) == 0 {
-		return nil, errors.New("--server is required: no server addresses are known. To use the recorded ones, run this command where you ran `leasehold init`, or specify its --dir")
+		return nil, errors.New("--server is required: no server addresses are known. To use the cluster's saved addresses, run this command where you ran `leasehold init`, or specify the same --dir as you did then")
 	}
 	contexts := []kubeconfig.Server{{Name: "cluster", URL: servers[0]}}
 	for i, server := range servers {

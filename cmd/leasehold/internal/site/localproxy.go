@@ -27,7 +27,7 @@ func (p LocalProxy) Servers(given []string) ([]string, error) {
 	case len(given) > 0:
 		return nil, errors.New("cannot be combined with --server")
 	case p.Cluster == nil:
-		return nil, errors.New("run this command where you ran `leasehold init`, or specify its --dir")
+		return nil, errors.New("run this command where you ran `leasehold init`, or set --dir to the directory that it created")
 	case slices.ContainsFunc(p.Cluster.Nodes, func(node Node) bool { return node.uses(p.Cluster.proxy().port) }):
 		return nil, fmt.Errorf("a node already uses the proxy's port %d. Instead:\n  1. run `leasehold proxy` with --backends and --ca-file on another port\n  2. rerun this command with --server set to the proxy's URL, and without --local-proxy", p.Cluster.proxy().port)
 	}

@@ -99,7 +99,7 @@ func (m *Membership) addHost(text string) error {
 					member.API, member.ID, m.deliverCommand(), m.undoCommand(m.previousSite(), m.memberScripts()...))
 			}
 			return fmt.Errorf("%s is already node %s\n  - if the host was reinstalled or lost its data, use --replace %[2]s\n"+
-				"  - if only the node's configuration or HOST.tar is lost, see `leasehold pki bundle --help`", member.API, member.ID)
+				"  - if only the node's configuration or its bundle (HOST.tar) is lost, see `leasehold pki bundle --help`", member.API, member.ID)
 		}
 	}
 	if m.former != nil && m.former.API.sameHost(at) {
@@ -188,7 +188,7 @@ func (m *Membership) inheritSettings(node Node) error {
 	}
 	names, err := m.Out.List(m.source(m.former.ID))
 	if node.API != m.former.API && len(names) > 0 {
-		m.note("warning: the new node %s has a different address, so it does not inherit the settings in %s", node.ID, m.source(m.former.ID))
+		m.note("warning: the new node %s has a different address than the node it replaces, so it does not inherit the settings in %s", node.ID, m.source(m.former.ID))
 		return err
 	}
 	for _, name := range names {

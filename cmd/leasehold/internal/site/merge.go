@@ -89,7 +89,7 @@ func (a *Adoption) adoptOwn(e *export, item string) (done bool, err error) {
 	switch pair := e.Home.PairOf(e.Home.Name(item)); {
 	case isKey && bundle.IsMembership(key), item == path.Base(bundle.EtcdProxyEnv) && e.source[item] == "":
 	case isKey && key == "revocation-file" && exists:
-		return true, fmt.Errorf("a custom revocation-file setting cannot be adopted: on the host, move the revocation list to %s, and set revocation-file to that path", e.Home.Resolve(bundle.RevokedFile))
+		return true, fmt.Errorf("cannot import a revocation-file setting that has a custom path: on the host, move the revocation list to %s, and set revocation-file to that path", e.Home.Resolve(bundle.RevokedFile))
 	case item == bundle.RevokedFile && exists:
 		list, err := revocation.Parse(data)
 		if err != nil {
@@ -111,7 +111,7 @@ func (a *Adoption) adoptOwn(e *export, item string) (done bool, err error) {
 		a.Out.Put(a.kept(*e.node, name), data, 0o644)
 		a.note("adopted %s from node %s as %s", strings.TrimPrefix(item, "../"), e.Node, a.kept(*e.node, name))
 	case isKey && (key == "id" || key == "revocation-file"), item == bundle.RevokedFile, item == proxyKubeconfig, strings.HasPrefix(item, "../"):
-		a.note("warning: %s is generated, so `leasehold config deliver` will overwrite the edit on node %s", strings.TrimPrefix(item, "../"), e.Node)
+		a.note("warning: %s is a generated file, so `leasehold config deliver` will overwrite the changes made to it on node %s", strings.TrimPrefix(item, "../"), e.Node)
 	default:
 		return false, nil
 	}

@@ -69,14 +69,14 @@ func (m *Membership) addChangeSteps(added []Node) error {
 		return err
 	}
 	var delivery deliverToHosts
-	m.plan.comment("Check each bundle on its host, change the membership, and update the hosts. Install leasehold on any new host first.")
+	m.plan.comment("First install leasehold on any new host. The next step checks each host's configuration bundle, changes the membership, and updates the hosts.")
 	if m.former != nil {
 		delivery.remove = m.former.ID
 	}
 	for _, node := range added {
 		delivery.add, delivery.bundles = append(delivery.add, node.ID), append(delivery.bundles, node.fileName(kind))
 		if !m.cluster.NoPackage && m.former != nil && node.API.sameHost(m.former.API) {
-			m.plan.comment("This also stops the old node %s, and moves its data to %s-%[1]s, which you can delete later.", m.former.ID, packageDataDir)
+			m.plan.comment("This step also stops the old node %s and moves its data to %s-%[1]s. You can delete that directory later.", m.former.ID, packageDataDir)
 		}
 	}
 	m.plan.addDelivery(delivery, updateBundle, m.members)
@@ -114,7 +114,7 @@ func (m *Membership) addRestoreSteps(node Node) error {
 		m.Out.Remove(stale)
 	}
 	if !m.adopted() {
-		m.note("warning: %s contains the default settings and RBAC rules, without your changes", node.fileName(firstBundle))
+		m.note("warning: %s contains the default settings and RBAC rules; any changes that you made to them are not included", node.fileName(firstBundle))
 	}
 	m.note("note: if %s still works, you can move the cluster to the new host without losing writes:\n  1. undo this command, as shown below\n  2. add the new host with `leasehold init --join`, without --replace, and run `leasehold config deliver`\n  3. run `leasehold init --remove %[1]s`, and run `leasehold config deliver` again", m.former.ID)
 	m.note("to undo this while %s still has its data: %s", m.former.ID, m.undoCommand(saved))

@@ -74,7 +74,7 @@ func (r *Renewal) servesOlder(ctx context.Context, node Node, kept *x509.Certifi
 		return false
 	}
 	if !bytes.Equal(served.RawIssuer, kept.RawIssuer) {
-		r.note("warning: %s serves a certificate that is due for renewal, but it and the node's certificate in --dir have different CAs. If you are rotating the CAs, run `leasehold config deliver`", node.ID)
+		r.note("warning: %s serves a certificate that is due for renewal, but the node's certificate in --dir is from a different CA. If you are rotating the CAs, run `leasehold config deliver`", node.ID)
 		return false
 	}
 	return kept.NotAfter.After(served.NotAfter)

@@ -57,7 +57,7 @@ func (r *Revocation) Run(ctx context.Context, targets []string) (err error) {
 		return err
 	}
 	if r.cluster == nil {
-		r.note("no node has changed yet; copy %s to the --revocation-file of each node", r.revokedPath())
+		r.note("the nodes do not have the new revocation list yet; copy %s to the --revocation-file of each node", r.revokedPath())
 		return nil
 	}
 	if admin := ca.IssuedAt(adminFile); len(admin) > 0 && admin[0].Revoked(list) && !admin[0].Revoked(before) {
@@ -68,7 +68,7 @@ func (r *Revocation) Run(ctx context.Context, targets []string) (err error) {
 			err = c.rewrite(adminFile)
 		}
 		if err != nil {
-			return fmt.Errorf("nothing was changed, because the certificate in %s would be revoked, and issuing a new one failed: %w\nto issue it with your own CA, specify --ca-cert and --ca-key", adminFile, err)
+			return fmt.Errorf("nothing was changed. This command would revoke the certificate in %s, but failed to issue a replacement: %w\nto issue the replacement with your own CA, specify --ca-cert and --ca-key", adminFile, err)
 		}
 	} else if !fileset.Exists(adminFile) && slices.Contains(r.Users, "admin") && !r.KeepNewest {
 		r.note("to create a new %s, run: leasehold kubeconfig%s --user admin --group system:masters", adminFile, r.placeFlags())
@@ -95,7 +95,7 @@ func (r *Revocation) revokeUser(user string) error {
 			entries = append(entries, revocation.Entry{Name: c.Fingerprint()})
 		}
 	}
-	r.note("revoked the certificates of user %q: %d recorded in --dir, and any older ones that are not recorded", user, len(own))
+	r.note("revoked the certificates of user %q: %d found in --dir. Older certificates of this user are revoked too, even if --dir has no record of them", user, len(own))
 	return r.addRevocations(entries, fmt.Sprintf("%q", user))
 }
 

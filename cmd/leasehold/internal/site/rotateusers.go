@@ -45,10 +45,10 @@ func (r *Rotation) checkOldUsers(ctx context.Context) error {
 		case active != "" && !r.Unchecked:
 			continue
 		case err != nil:
-			r.note("warning: failed to check for users of the old CA: %v", err)
+			r.note("warning: failed to check whether any client still uses a certificate from the old CA: %v", err)
 		}
 		if active+idle != "" {
-			r.note("warning: clients of these users may still have certificates from the old CA, and would lose access.\nIf a user has no new kubeconfig yet, create one with the command below (add --local-proxy for a client that uses `leasehold proxy`):%s", active+idle)
+			r.note("warning: the users listed below may still have certificates from the old CA. Clients that use those certificates will lose access.\nIf a user has no new kubeconfig yet, create one with the command below (add --local-proxy for a client that uses `leasehold proxy`):%s", active+idle)
 		}
 		break
 	}
@@ -141,7 +141,7 @@ func (d *Dir) adminConfig(by *ca.Authority) (*kubeconfig.Config, error) {
 func askUsers(ctx context.Context, d *Dir, by *ca.Authority, issuer string, use func(admin.UserList)) error {
 	config, err := d.adminConfig(by)
 	if errors.Is(err, kubeconfig.ErrNone) {
-		d.note("warning: skipped querying the nodes for their users and revocations, because there is no %s and no default kubeconfig", adminFile)
+		d.note("warning: could not ask the nodes for their users and revoked certificates, because there is no %s and no default kubeconfig", adminFile)
 		return nil
 	} else if err != nil {
 		return err
@@ -158,7 +158,7 @@ func askUsers(ctx context.Context, d *Dir, by *ca.Authority, issuer string, use 
 			continue
 		}
 		if err = errors.Join(err, failed); list.Incomplete {
-			d.note("warning: %s has too many users to list all of them, so some users of the old CA may be missed", node.ID)
+			d.note("warning: node %s has too many users to list, so this check may miss users who still have a certificate from the old CA", node.ID)
 		}
 		use(list)
 	}

@@ -105,7 +105,7 @@ func (d builder) applySource(node Node, files bundle.Files) error {
 			d.note("warning: the nodes still trust a CA that was rotated out, because %s contains it; remove the CA from that file and run `leasehold config deliver`", file)
 		}
 		if target == env && bundle.MissesProxyFlags(data) {
-			d.note(`warning: %s does not set PROXY_FLAGS, so any flags in it are ignored; write PROXY_FLAGS="...", without export`, file)
+			d.note(`warning: %s does not set PROXY_FLAGS, so any flags in it are ignored; put them on a line of the form PROXY_FLAGS="...", without "export" in front`, file)
 		}
 		if isCAFile(name) {
 			if data = ca.Encode(ca.CertificatesIn(data)); data == nil {

@@ -42,7 +42,7 @@ func (s *Cluster) ownerOf(file string) (Node, string, error) {
 			}
 		}
 	}
-	return Node{}, "", fmt.Errorf("invalid bundle name %q: must belong to a node in %s, for example %s", file, siteFile, s.Nodes[0].fileName(updateBundle))
+	return Node{}, "", fmt.Errorf("invalid bundle name %q: must be the bundle of a node listed in %s, such as %s", file, siteFile, s.Nodes[0].fileName(updateBundle))
 }
 
 // Rebundle adds the first bundle of a node again, and the steps that start it.
@@ -63,7 +63,7 @@ func Rebundle(ctx context.Context, d *Dir, id string, join bool) error {
 	node.Joined = join || node.Joined
 	d.note("wrote %s, with the keys of node %s", node.fileName(firstBundle), node.ID)
 	if !d.adopted() {
-		d.note("warning: the bundle contains the default settings and RBAC rules, without your changes; to use those of the other hosts, run `leasehold config adopt` instead")
+		d.note("warning: the bundle contains the default settings and RBAC rules, without your changes; to use the other hosts' settings and rules, run `leasehold config adopt` instead")
 	}
 	starter{d, node.Joined, d.recallKubeadm("")}.addStartSteps(firstBundle, []Node{node})
 	return d.bundles().addBundles(firstBundle, node)
@@ -80,7 +80,7 @@ func checkNotOutdated(ctx context.Context, d *Dir, nodes []Node) (unknown, err e
 	by, _ := (&ca.Place{Dir: d.Place.Dir}).Clients() // without its key, there may be a kubeconfig
 	theirs, unknown := askRevocations(ctx, d, by)
 	if lacking := slices.DeleteFunc(theirs.Entries(), own.Covers); len(lacking) > 0 {
-		return nil, fmt.Errorf("nothing was changed, because %s lacks the revocation of %s, which is already revoked on the nodes\nuse an up-to-date copy of that directory, or run `leasehold config adopt` to import the nodes' revocations", d.Place.Dir, lacking[0])
+		return nil, fmt.Errorf("nothing was changed, because %s lacks the revocation of %s. The nodes already have that revocation\nuse an up-to-date copy of the pki directory, or run `leasehold config adopt` to import the nodes' revocations", d.Place.Dir, lacking[0])
 	}
 	return unknown, nil
 }

@@ -39,7 +39,7 @@ func (v *Mover) Adopt(ctx context.Context) error {
 		return ctx.Err()
 	}
 	err := fmt.Errorf("failed to determine whether the Kubernetes cluster is new (a new cluster needs no Lease migration): %s", status.Convert(cause).Message())
-	v.Logger.Warn("closing a connection to the etcd port because the check for a new Kubernetes cluster failed; check the main etcd and --move-etcd-endpoints", "error", err)
+	v.Logger.Warn("closing a connection to the etcd port: failed to determine whether the Kubernetes cluster is new; check the main etcd and --move-etcd-endpoints", "error", err)
 	return err
 }
 

@@ -73,7 +73,7 @@ func (r *round) mayGoBack() error {
 		return err
 	}
 	if caches := r.watchCaches(); caches > 0 {
-		return refuse("%d kube-apiserver watch caches use Leasehold. After the rollback, their informers would receive no events. "+
+		return refuse("%d kube-apiserver watch caches use Leasehold. After the rollback, informers that watch through these caches would receive no events. "+
 			"To disable the caches, restart the kube-apiservers one at a time with %s", caches, cacheFlag(r.Move.Candidates || r.Request.Candidates || wroteCandidates(r.place)))
 	}
 	if r.revisionsAreNear() {

@@ -59,7 +59,7 @@ func (r *round) mayCut() error {
 		return err
 	}
 	if bytes := r.state.Bytes(); r.Quota > 0 && bytes > r.Quota {
-		return refuse("the Leases take %d bytes, and --quota-bytes is %d, so no Lease could be created after the cutover: raise --quota-bytes", bytes, r.Quota)
+		return refuse("the Leases take %d bytes, and --quota-bytes is %d, so there would be no room for new Leases after the cutover: raise --quota-bytes", bytes, r.Quota)
 	}
 	all := r.servers()
 	for _, name := range r.Gone {

@@ -194,7 +194,7 @@ func (e *exporter) catchUp(ctx context.Context, p *place) error {
 			shortest, slow = took, -1
 		}
 	}
-	return fmt.Errorf("%w: the fastest copy pass took %s; the rollback needs a pass under %s to keep the pause in Lease writes short", errSlow, shortest.Round(time.Millisecond), e.ShortRound)
+	return fmt.Errorf("%w: the fastest copy pass took %s; the rollback needs a pass under %s, so that Lease writes pause only briefly", errSlow, shortest.Round(time.Millisecond), e.ShortRound)
 }
 
 // round makes etcd equal to a state. After an error the exporter is useless.

@@ -139,7 +139,7 @@ func (o *observer) write(key fsm.Key, kv *mvccpb.KeyValue, stamped bool) {
 			o.deletedAt = now
 		case own:
 			if age(o.directAt) >= o.quiet {
-				o.logger.Error("a kube-apiserver without --etcd-servers-overrides writes Leases to the main etcd instead of Leasehold, so two clients can hold one Lease", "lease", key.String())
+				o.logger.Error("a kube-apiserver is missing --etcd-servers-overrides and writes Leases to the main etcd instead of Leasehold; as a result, two clients can hold one Lease", "lease", key.String())
 			}
 			o.direct.Inc()
 			fallthrough

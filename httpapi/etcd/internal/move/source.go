@@ -75,7 +75,7 @@ func (r *round) checkPrefix(ctx context.Context) error {
 }
 
 func (r *round) wrongEtcd() error {
-	return Refusal(fmt.Sprintf("the etcd at --move-etcd-endpoints has no key under %s or %s, so it is not the cluster's main etcd, nor a separate etcd for Leases: "+
+	return Refusal(fmt.Sprintf("the etcd at --move-etcd-endpoints has no key under %s or %s. It is therefore not the cluster's main etcd, and not a separate etcd that stores its Leases; "+
 		"check --move-etcd-endpoints and --etcd-prefix", r.Etcd.Prefix("namespaces"), r.Etcd.Prefix(mainetcd.Leases)))
 }
 

@@ -49,8 +49,8 @@ func (r *round) start(ctx context.Context) error {
 
 func (r *round) mayStart(ctx context.Context) error {
 	for _, o := range deletions(r.state, nil) {
-		return refuse("Leasehold has Leases or LeaseCandidates of its own, such as %q, and a migration requires it to have none. "+
-			"If no kube-apiserver uses them, delete them, or start all nodes with empty data directories", o.Key.String())
+		return refuse("Leasehold already has Leases or LeaseCandidates of its own, such as %q. A migration cannot start while they exist. "+
+			"If no kube-apiserver uses them, either delete them or start all nodes with empty data directories", o.Key.String())
 	}
 	if unable := r.unable(); unable != "" {
 		return refuse("every node must be able to forward requests to the main etcd: %s", unable)

@@ -114,7 +114,7 @@ func (s *survey) store() string {
 	case s.Phase == fsm.Relay:
 		return "the main etcd, to which Leasehold forwards requests"
 	case s.Phase == fsm.Leaving:
-		return "Leasehold, which is copying them back to the main etcd"
+		return "Leasehold, which is copying the objects back to the main etcd"
 	case s.Phase == fsm.Away || Unstarted(s.state):
 		return "the main etcd"
 	}

@@ -129,7 +129,7 @@ func (w *waiter) try(ctx context.Context, current *coordinationv1.Lease) (held b
 		if key == w.Once {
 			return false, fmt.Errorf("%w with --once %q; to run the command again, omit --once", ErrDone, key)
 		}
-		return false, fmt.Errorf("%w: the stored key %q sorts after %q, the key of this run. If the stored key is wrong, remove it with: kubectl -n %s annotate lease %s %s-",
+		return false, fmt.Errorf("%w: the --once key stored in the Lease (%q) sorts after this run's key (%q). If the stored key is wrong, remove it with: kubectl -n %s annotate lease %s %s-",
 			ErrLaterKey, key, w.Once, printable.ShellWord(current.Namespace), printable.ShellWord(current.Name), onceKey)
 	}
 	w.observe(current)

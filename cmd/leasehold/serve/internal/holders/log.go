@@ -106,7 +106,7 @@ func (l *changeLog) useReserve(name string) bool {
 // skipTo continues after revisions that the history no longer has.
 func (l *changeLog) skipTo(revision uint64, warn bool) {
 	if warn && l.revision != 0 {
-		l.logger.Warn("changes of holders may be missing from this log: they were compacted before this node could log them", "from_token", l.revision+1, "to_token", revision)
+		l.logger.Warn("changes of holders may be missing from this log: the Lease history was compacted before this node could log them", "from_token", l.revision+1, "to_token", revision)
 		l.unsaved = true
 	}
 	l.revision = revision

@@ -30,11 +30,11 @@ const (
 
 var (
 	takeoversDesc = prometheus.NewDesc("leasehold_lease_recent_takeovers",
-		"Takeovers (holder changes without a release) plus failed 'leasehold lock' commands, per Lease, in the last 30 minutes. Capped at 50. At most 20 Leases are listed. A Lease needs a count of at least 3 to be listed, or at least 5 if more than 20 qualify. Servers' identity Leases are never listed.",
+		"Takeovers of a Lease in the last 30 minutes, capped at 50. A takeover is a holder change without a release. Failed 'leasehold lock' commands also count. Lists up to 20 Leases with a count of 3 or more. If more than 20 Leases reach 3, the minimum rises to 5. Servers' identity Leases are never listed.",
 		[]string{"lease"}, nil)
 	expiredDesc = prometheus.NewDesc("leasehold_recently_expired_leases",
-		"Leases that expired in the last 10 minutes, and are still expired or were taken over.", nil, nil)
-	activeDesc = prometheus.NewDesc("leasehold_active_leases", "Leases that have an unexpired holder, or are counted in leasehold_recently_expired_leases.", nil, nil)
+		"Leases that expired in the last 10 minutes. Counts only those that are still expired or were taken over by another holder.", nil, nil)
+	activeDesc = prometheus.NewDesc("leasehold_active_leases", "Leases that are held and have not expired, plus any others that leasehold_recently_expired_leases counts.", nil, nil)
 )
 
 // Metrics is the prometheus.Collector of a Monitor.
