@@ -27,7 +27,7 @@ type stateHashes struct {
 	mu          sync.Mutex        // guards what follows
 	hashes      map[uint64]uint64 // log index of a mark -> state hash; has at most maxStoredHashes entries
 	indexes     []uint64          // keys of hashes, oldest first
-	agreedIndex uint64            // index of the last mark at which a majority had the same state as this node
+	agreedIndex uint64            // log index of the last consistency check in which a majority had the same state hash as this node
 }
 
 // maxStoredHashes is how many past state hashes a node keeps, so that a lagging member can still compare its own with them.

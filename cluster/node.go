@@ -56,7 +56,7 @@ type Node struct {
 	rejectedJoins        *quietlog.Refusals // rate-limited log of rejected join requests
 	reconfiguration      reconfiguration
 	joinAddressesStored  bool          // requestJoin has persisted Config.Join; used only during startup, so it needs no lock
-	joinAddressesDropped bool          // loadJoinAddresses dropped addresses from Config.Join that requestJoin had not persisted
+	joinAddressesDropped bool          // Config.Join lists addresses that this data directory did not join through, and they are ignored
 	lastAdmissionIndex   uint64        // the highest admissionIndex that this leader has sent to a joining node; guarded by memberChangeLock
 	admissionIndex       atomic.Uint64 // after a join, the log index that this node must reach before it may stand for election; otherwise 0
 

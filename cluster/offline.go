@@ -60,7 +60,7 @@ func Salvage(dir string, logger hclog.Logger) (*fsm.State, error) {
 	return data.State, err
 }
 
-type repair = datadir.Repair
+type repair = datadir.Repair // lets Repair embed the type without exporting the field
 
 // Repair is a repair in progress, and holds the lock on a stopped node's data directory. BeginRepair diagnoses the directory. The method Empty then moves
 // its contents aside, so that the node rejoins as a new member at its next start. Calling Empty is safe only after the cluster has removed the node,

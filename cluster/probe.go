@@ -137,9 +137,10 @@ func (p *prober) probe(ctx context.Context, id, incarnation string, addresses []
 
 // locate sends req to the addresses, and returns the response and address of the node that has the given id and incarnation. If there is no such node, the
 // address is empty, and the response is that of any other node at addresses[0], so that the caller can see who runs there now.
-func (p *prober) locate(ctx context.Context, id, incarnation string, addresses []string, req query) (otherNodeResp response, _ string) {
+func (p *prober) locate(ctx context.Context, id, incarnation string, addresses []string, req query) (response, string) {
+	var fallback response
 	if incarnation == "" {
-		return otherNodeResp, ""
+		return fallback, ""
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -148,14 +149,14 @@ func (p *prober) locate(ctx context.Context, id, incarnation string, addresses [
 			return resp, address
 		}
 		if address == addresses[0] {
-			otherNodeResp = resp
+			fallback = resp
 			// If the responder's cluster has replaced this node's cluster, the other addresses may be dead, so wait for them only briefly.
 			if resp.generation().Succeeds(p.node.peers.generation()) {
 				time.AfterFunc(TimingOf(p.node.config.ElectionTimeout).Call, cancel)
 			}
 		}
 	}
-	return otherNodeResp, ""
+	return fallback, ""
 }
 
 // askAll sends req to all addresses concurrently. It yields the addresses in order, each with its response, or the zero value if there was none.

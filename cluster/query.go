@@ -109,7 +109,7 @@ type response struct {
 	Started    int64         `json:"started,omitempty"`    // start time of a restored or recovered single-node cluster, in Unix microseconds
 	ReplacedBy string        `json:"replacedBy,omitempty"` // ID of the cluster that has replaced the responder's, if any
 	Reverted   bool          `json:"reverted,omitempty"`   // the responder has lost log entries that it wrote as leader, as after a VM snapshot revert
-	Suspends   bool          `json:"suspends,omitempty"`   // the responder would suspend serving if another cluster listed it as a member; see handleClaim
+	Suspends   bool          `json:"suspends,omitempty"`   // the responder bootstrapped alone, and will stop serving as soon as another cluster contacts it as one of its members
 	Revoked    string        `json:"revoked,omitempty"`    // why the responder considers the sender's certificate revoked; empty if it does not
 
 	// If the responder's certificate is revoked, the field untrusted holds its response, and all other fields are empty, as if it had not responded.

@@ -97,7 +97,7 @@ func (w *window) compactToRevision(revision uint64) {
 }
 
 // compactToSize discards the oldest events until the rest take at most limit bytes. The result depends only on the sizes of the newest
-// events, so all replicas keep the same events, even one that restored a snapshot with less history.
+// events, so a replica that restored a snapshot with less history discards only events that the others discard too.
 func (w *window) compactToSize(limit uint64) {
 	for w.bytes > limit {
 		events := w.eventsFrom(w.oldest + 1)

@@ -60,7 +60,7 @@ func (t *backupTarget) checkUnfinished() error {
 	if kind == filekind.None || kind == filekind.Zeros || kind == filekind.Backup {
 		return nil
 	}
-	return fmt.Errorf("the backup needs %s as a temporary file, but that path is already %s: choose another name for the backup, or add --force to overwrite that path", path, kind)
+	return fmt.Errorf("%s is %s, and the backup's temporary file would overwrite it: choose another name for the backup, or add --force", path, kind)
 }
 
 // save saves what write produces. The returned writer is for the command's report: standard error if the backup went to standard output.

@@ -48,7 +48,7 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 		return fmt.Errorf("nothing was done: %w\nto go back to the old cluster, see %s", err, abandonPage)
 	case errors.Is(err, cluster.ErrRefused):
 		if failed := r.run(ctx); failed != nil {
-			return fmt.Errorf("%w\nThe node also tried to join a recovered or restored cluster, and failed: %v\n%s", failed, err, ifNewCluster)
+			return fmt.Errorf("%w\nThe command also looked for a recovered or restored cluster, but found none that the node can join: %v\n%s", failed, err, ifNewCluster)
 		}
 		return nil
 	case err != nil:

@@ -61,10 +61,10 @@ func configDeliverCommand(check bundle.Checker) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "deliver [BUNDLE]...",
 		Short: "Validate and install the configuration on all hosts",
-		Long: `Bring all hosts up to date with --dir, over scp and ssh. The command checks the change on every host, prints it, and then installs it
+		Long: `Copy the configuration in --dir to all hosts, over scp and ssh. The command checks the change on every host, prints it, and then installs it
 on one host at a time. A host counts as updated only after it confirms that it has the new files.
 
-The command also completes pending operations. After "leasehold init", it starts, replaces or removes nodes. After
+If you have changed the list of nodes with "leasehold init", this command also starts the new nodes and removes the old ones. After
 "leasehold config adopt", it imports the edits made on the hosts.
 
 To update only one host, pass its BUNDLE, such as host1.tar.

@@ -19,7 +19,7 @@ const (
 	minCooldown    = 2 * time.Millisecond // shorter cooldowns are added up until they reach this value, because timers are imprecise
 	maxCooldown    = 50 * time.Millisecond
 
-	// The oldest queued handshake loses its priority (see handshakeScheduler) after waiting for maxFIFOWait, which is longer than a Raft election.
+	// maxFIFOWait is how long the oldest queued handshake keeps its priority. It exceeds a Raft election, so that an election alone does not reorder the queue.
 	maxFIFOWait = handshakeQueueTimeout / 2
 
 	// A handshakeSource with this many queued handshakes counts as busy. The value is more than a single client opens at once.
@@ -142,8 +142,8 @@ func (s *handshakeScheduler) release(slot *handshakeSlot) {
 	})
 }
 
-// yieldToRaft pauses a slot while Raft is short of CPU time. It times a Raft read barrier, and sleeps for the latency in excess of minBarrierLatency.
-// It does so only if handshakes are queued and the slot has been used for max(barrierInterval, minBarrierLatency) since its last pause.
+// yieldToRaft delays the slot's next handshake while Raft is short of CPU time. To detect that, it occasionally times a Raft read barrier. Any
+// latency above the fastest barrier so far (s.minBarrierLatency) counts as time spent waiting for the CPU, and the slot sleeps for that long.
 func (s *handshakeScheduler) yieldToRaft(slot *handshakeSlot) {
 	s.mu.Lock()
 	barrierDue := s.waiting.Len() > 0 && slot.usedSinceBarrier >= max(barrierInterval, s.minBarrierLatency)

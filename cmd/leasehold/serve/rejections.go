@@ -126,7 +126,8 @@ func (t *rejectionTracker) etcdHandshakeFailed(err error, cas *x509.CertPool) {
 }
 
 // add records a rejection. If reportNow is set, it is reported without waiting for minRejectionsToReport. When the user has too many entries, add
-// evicts those marked recovered. It evicts unreported entries only for reportNow: if every new entry could, none might last until it is reported.
+// evicts those whose requests succeed again. Only a reportNow rejection may also evict an unreported entry. Otherwise a stream of new rejections
+// could evict every entry before it is reported.
 func (t *rejectionTracker) add(next admin.Rejection, reportNow bool) {
 	next.User, next.Last = truncateName(next.User), time.Now()
 	t.mu.Lock()

@@ -16,7 +16,7 @@ func TestRulesThatMeanNothingAreWarnedOf(t *testing.T) {
 		"{apiGroups: [cordination.k8s.io], resources: [leases], verbs: [get]}":                                      `there is no API group "cordination.k8s.io": did you mean "coordination.k8s.io"?`,
 		"{apiGroups: [coordination.k8s.io/v1], resources: [leases], verbs: [get]}":                                  `there is no API group "coordination.k8s.io/v1": did you mean "coordination.k8s.io"?`,
 		"{apiGroups: [coordination], resources: [leases], verbs: [get]}":                                            `there is no API group "coordination": did you mean "coordination.k8s.io"?`,
-		"{apiGroups: [''], resources: [configmaps, leases], verbs: [get]}":                                          `leases are in the API group "coordination.k8s.io", not in ""`,
+		"{apiGroups: [''], resources: [configmaps, leases], verbs: [get]}":                                          `leases are in the API group "coordination.k8s.io", not in "" (the core group)`,
 		"{apiGroups: [coordination.k8s.io], resources: [lease], verbs: [get]}":                                      `there is no resource "lease" in coordination.k8s.io: did you mean "leases"?`,
 		"{apiGroups: ['', coordination.k8s.io], resources: [configmaps, Lease], verbs: [get]}":                      `there is no resource "Lease" in coordination.k8s.io: did you mean "leases"?`,
 		"{apiGroups: [coordination.k8s.io], resources: [configmaps], verbs: [get]}":                                 `there is no resource "configmaps" in coordination.k8s.io`,
