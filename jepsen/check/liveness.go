@@ -44,7 +44,7 @@ func judgeLiveness(l *log) Result {
 	r.judgeOutages(append(acks, l.lastWrite), unserved)
 	longest := outage.Longest(outage.Find(writes, l.h.End))
 	r.result.Checked = len(writes)
-	r.result.Note = "longest time without an acknowledged write: " + length(longest.To-longest.From) + ", starting " + seconds(longest.From) + " into the run (periods with no write in flight do not count)"
+	r.result.Note = "longest time without an acknowledged write: " + length(longest.To-longest.From) + " from " + seconds(longest.From) + " into the run (periods with no write in flight do not count)"
 	if names := r.faults.names(longest.From, longest.To); len(names) > 0 {
 		r.result.Note += ", during " + joinFaults(names)
 	}

@@ -91,5 +91,5 @@ func TestCoverCountsFaultsOverlapsAndElections(t *testing.T) {
 	assert.Equal(t, 2, c.Elections)
 	assert.Equal(t, uint64(7), c.Term)
 	assert.Equal(t, []string{"delay", "loss"}, c.Unfelt())
-	assert.Equal(t, "5 faults of 4 kinds, 2 with a visible effect, at most 3 at once; 2 Raft elections; kinds without a visible effect: delay, loss", c.String())
+	assert.Equal(t, "5 faults of 4 kinds, 2 with a visible effect, at most 3 active at once; 2 Raft elections; kinds without a visible effect: delay, loss", c.String())
 }
