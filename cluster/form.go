@@ -109,7 +109,7 @@ func (n *Node) waitForOtherClusters(ctx context.Context) {
 	n.readiness.recordFailure(reason)
 	select {
 	case <-ctx.Done():
-	case <-time.After(contactInterval + max(probeTimeout, 2*TimingOf(n.config.ElectionTimeout).Call)):
+	case <-time.After(memberProbeInterval + max(probeTimeout, 2*TimingOf(n.config.ElectionTimeout).Call)):
 	}
 }
 

@@ -24,7 +24,7 @@ type prober struct {
 	otherClusterSeen map[string]time.Time // maps a former member's address to the time when watchFormerAddresses last found another cluster there
 }
 
-const contactInterval = time.Second
+const memberProbeInterval = time.Second
 
 // probeTimeout is how long a probe waits before it treats a host as down. This node may then bootstrap a cluster or act as the member that ran on that host, so
 // the timeout must be long enough for a host that is merely busy. It equals the peer port's handshake timeout.
@@ -52,7 +52,7 @@ func (p *prober) contactMembers(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(n.overridable("announceEvery", contactInterval, contactInterval/5)):
+		case <-time.After(n.overridable("announceEvery", memberProbeInterval, memberProbeInterval/5)):
 		}
 	}
 }
@@ -73,7 +73,7 @@ func (p *prober) contactMember(ctx context.Context, id string) {
 	n := p.node
 	var wg sync.WaitGroup
 	wg.Go(func() { p.probe(ctx, id, n.incarnationOf(id), n.addresses.resolve(id)) })
-	callCtx, cancel := context.WithTimeout(ctx, 2*contactInterval)
+	callCtx, cancel := context.WithTimeout(ctx, 2*memberProbeInterval)
 	defer cancel()
 	peerInfo, err := n.client.identity(callCtx, id)
 	if err == nil {

@@ -183,8 +183,8 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 	}
 	o.Replaces = trust.Ancestry(replacedClusters...)
 	for _, other := range survey.responses {
-		// Record each responder's cluster as replaced, so that it stops when it finds the new cluster. The exception is a cluster that an old member
-		// bootstrapped after losing its data. It would never notice that it was replaced, so probeFormerMembers makes it suspend serving instead.
+		// Record each responder's cluster as replaced, so that its nodes stop when they find the new cluster. Skip a cluster that an old member
+		// bootstrapped alone after losing its data: that node never looks for peers, so probeFormerMembers contacts it and makes it stop serving.
 		if highestRevision = max(highestRevision, other.Revision); !o.looksLikeWipedMember(other.response, o.Place) {
 			replacedClusters = append(replacedClusters, trust.Generation{Replaces: []string{other.Cluster}})
 		}

@@ -83,14 +83,14 @@ func (n *Node) askWhetherMember(ctx context.Context) error {
 		}
 	}
 	req := n.newQuery(purposeCheckMembership)
-	var restoreErr error
+	var formerClusterErr error
 	for _, address := range distinct(addresses...) {
 		attemptCtx, cancel := context.WithTimeout(ctx, n.overridable("stillMemberTimeout", membershipCheckTimeout, membershipCheckTimeout/4))
 		resp, err := n.sendQuery(attemptCtx, address, req)
 		cancel()
 		switch {
 		case errors.Is(err, errFormerClusterData):
-			restoreErr = err
+			formerClusterErr = err
 		case resp.ID == "" || !n.trustsMembershipResponse(resp, req.Committed.Index):
 		case err == nil:
 			return nil
@@ -100,7 +100,7 @@ func (n *Node) askWhetherMember(ctx context.Context) error {
 			return err
 		}
 	}
-	return restoreErr
+	return formerClusterErr
 }
 
 // trustsMembershipResponse reports whether the response to a membership check is reliable: the responder belongs to this node's cluster,

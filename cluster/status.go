@@ -132,7 +132,7 @@ func (n *Node) Summary() Status {
 	return s
 }
 
-// LeaderChanged returns a channel that is closed at the next change of Status.Leader. To miss no change, call it before Summary.
+// LeaderChanged returns a channel that is closed at the next change of Status.Leader. To miss no change, get the channel before you read the leader.
 func (n *Node) LeaderChanged() <-chan struct{} {
 	_, changed := n.leaders.View()
 	return changed

@@ -101,6 +101,7 @@ func validMoveData(data []byte) bool {
 	return !c.failed && phase <= Away
 }
 
+// applyMove applies an OpMove, which is one step of a migration of Leases from or to etcd.
 func (b *batch) applyMove(command *Command) Outcome {
 	if b.next.level < LevelMove {
 		return Early

@@ -21,7 +21,7 @@ type admission struct {
 	limits            *limits
 	slot              share.Ticket  // permits the request to be in flight; from limits.slots, or limits.watches for a watch
 	smallWriteCPUSeat share.Ticket  // permit to process a small write, needed only if the user has many requests in flight (isHeavyUser)
-	extra             *extraTickets // nil until first used
+	extra             *extraTickets // tickets that most requests do not need, such as those for memory; nil until first used
 	inFlightCounter   *atomic.Int64 // the in-flight counter that this request has incremented, or nil
 	handlerDone       atomic.Bool   // ServeHTTP has returned
 	canceledInQueue   bool          // the client canceled the request while it waited for a pool

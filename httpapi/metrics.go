@@ -22,7 +22,7 @@ type metrics struct {
 }
 
 // newMetrics registers the API's metrics. It also registers the follow.Follower, process and Go collectors unless they are already registered.
-func newMetrics(registry *prometheus.Registry, l *limits, follower *follow.Follower) (*metrics, error) {
+func newMetrics(registry *prometheus.Registry, l *limits, watchDispatcher *follow.Follower) (*metrics, error) {
 	m := &metrics{
 		handler:  promhttp.HandlerFor(registry, promhttp.HandlerOpts{}),
 		requests: newRequestMetrics(),
@@ -48,7 +48,7 @@ func newMetrics(registry *prometheus.Registry, l *limits, follower *follow.Follo
 		}
 	}
 	for _, collector := range []prometheus.Collector{
-		follower, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+		watchDispatcher, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	} {
 		if err := registry.Register(collector); err != nil && !isRegistered(err) {
 			return nil, err

@@ -30,9 +30,9 @@ type server struct {
 	patchTypes []types.PatchType
 
 	jsonCache       jsonCache
-	wasReady        atomic.Bool      // the store has been ready at least once; set by the readiness method
-	revokedLogLimit rate.Sometimes   // rate-limits the warning about revoked certificates
-	follower        *follow.Follower // dispatches changes to watches; unrelated to a Raft follower
+	wasReady        atomic.Bool    // the store has been ready at least once; set by the readiness method
+	revokedLogLimit rate.Sometimes // rate-limits the warning about revoked certificates
+	watchDispatcher *follow.Follower
 }
 
 // New returns the handler that serves the API from store.
@@ -53,10 +53,10 @@ func New(config Config, store Store) (http.Handler, error) {
 
 		jsonCache:       jsonCache{limit: func() int { return jsonCacheLimit(store.State(), config.MaxCacheBytes) }},
 		revokedLogLimit: rate.Sometimes{Interval: revokedLogInterval},
-		follower:        config.Follower,
+		watchDispatcher: config.Follower,
 	}
-	if s.follower == nil {
-		s.follower = follow.New(store)
+	if s.watchDispatcher == nil {
+		s.watchDispatcher = follow.New(store)
 	}
 	documents, err := config.Documents, error(nil)
 	if documents == nil || config.CBOR {
@@ -82,7 +82,7 @@ func New(config Config, store Store) (http.Handler, error) {
 	}
 	s.resources = decide.Resources(kinds)
 	s.routes = s.newRoutes(documents, kinds, namespaces)
-	if s.metrics, err = newMetrics(config.Metrics, s.limits, s.follower); err != nil {
+	if s.metrics, err = newMetrics(config.Metrics, s.limits, s.watchDispatcher); err != nil {
 		return nil, err
 	}
 	if err := config.Metrics.Register(newLeaseMetrics(store, append(kinds, namespaces.Whole), config.CountLeases)); err != nil {

@@ -182,7 +182,7 @@ func (w *watch) serve(ctx context.Context, q *request, out http.ResponseWriter, 
 // run sends the initial events and then the changes, until ctx is done, the watch times out, the client leaves or this node stops serving.
 func (w *watch) run(ctx context.Context, out watchTransport, initial *watchStart) {
 	w.out, w.deadline = out, time.Now().Add(w.timeout)
-	w.reader = w.server.follower.Read(w.interest, w.startRevision, w.deadline, out.abort)
+	w.reader = w.server.watchDispatcher.Read(w.interest, w.startRevision, w.deadline, out.abort)
 	defer w.reader.Close()
 	w.throttle.ctx = ctx
 	defer w.throttle.reset()

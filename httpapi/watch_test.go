@@ -488,7 +488,7 @@ func TestAStalledStreamCanBeAborted(t *testing.T) {
 				store.change(t, fsm.OpUpdate, "ns", "a", large)
 			}
 			require.Eventually(t, func() bool {
-				lag, _ := s.follower.Lag()
+				lag, _ := s.watchDispatcher.Lag()
 				return lag > 100*time.Millisecond
 			}, patience, time.Millisecond, "the write does not stall")
 			(<-writing).abort()

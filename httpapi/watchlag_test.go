@@ -31,7 +31,7 @@ func TestTheWatchLagIsThatOfTheSlowestWatch(t *testing.T) {
 		synctest.Wait()
 		assertLag := func(slowest time.Duration, late int) {
 			t.Helper()
-			gotSlowest, gotLate := s.follower.Lag()
+			gotSlowest, gotLate := s.watchDispatcher.Lag()
 			assert.Equal(t, slowest, gotSlowest)
 			assert.Equal(t, late, gotLate)
 		}
@@ -105,5 +105,5 @@ func TestServersOfANodeShareAFollower(t *testing.T) {
 	require.NoError(t, registry.Register(shared)) // as another server does
 	handler, err := New(Config{Authenticator: knownTokens(), Follower: shared, Metrics: registry}, store)
 	require.NoError(t, err)
-	assert.Same(t, shared, handler.(*server).follower)
+	assert.Same(t, shared, handler.(*server).watchDispatcher)
 }

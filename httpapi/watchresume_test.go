@@ -91,7 +91,7 @@ func TestAWatchOfOneObjectDoesNotReadTheChangesOfOthers(t *testing.T) {
 		store.change(t, fsm.OpCreate, "ns", "b", nil)
 		w := newWatch(newServer(t, store), selector{namespace: "ns", name: "a"}, store.change(t, fsm.OpCreate, "ns", "a", nil), time.Hour)
 		w.out, w.throttle.ctx = out, t.Context()
-		w.reader = w.server.follower.Read(w.interest, w.startRevision, time.Now().Add(time.Hour), func() {})
+		w.reader = w.server.watchDispatcher.Read(w.interest, w.startRevision, time.Now().Add(time.Hour), func() {})
 		defer w.reader.Close()
 		for round := 1; round <= 2; round++ { // it resumes, and then falls behind
 			for i := range 4000 {

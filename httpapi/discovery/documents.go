@@ -88,7 +88,7 @@ func (d Documents) add(path string, anyMethod bool, plain, aggregated object) er
 	if aggregated != nil {
 		more, err := aggregatedFormsOf(aggregated)
 		if err != nil {
-			return fmt.Errorf("%s aggregated: %w", path, err)
+			return fmt.Errorf("failed to encode the aggregated discovery document for %s: %w", path, err)
 		}
 		forms = append(forms, more...)
 	}

@@ -116,9 +116,9 @@ To restore:
 The new cluster does not know about Leases acquired after the backup, and may grant them again. Before you restore, stop their holders or let
 those Leases expire. A job with "leasehold lock --once" that ran after the backup can run again. Clients that watch Leases will relist.
 
-Without a configuration file, use --data-dir, --id and --initial-cluster. Start the other members with empty data directories
-and the same --initial-cluster. Stop all old nodes first, or they could keep serving. To have the command check that they are
-stopped, list them in --former-members. If you do, --initial-cluster must name only this node.`,
+Without a configuration file, use --data-dir, --id and --initial-cluster. Stop all old nodes first, or they could keep serving.
+  - If --initial-cluster lists other members, start them with empty data directories and the same --initial-cluster.
+  - If it lists only this node, you can name the old nodes in --former-members. The command then checks that they are stopped.`,
 		Example: `  # Restore a backup on this host's stopped node
   leasehold snapshot restore leases.backup --config /etc/leasehold/serve.yaml`,
 		Args: cobra.ExactArgs(1),

@@ -59,9 +59,9 @@ type handshakeScheduler struct {
 
 // handshakeSlot permits one handshake at a time to use the CPU. Only the slot's current holder accesses its fields.
 type handshakeSlot struct {
-	grantedAt        time.Time
-	pendingCooldown  time.Duration // how long the slot must still stay idle (see cooldownFactor)
-	usedSinceBarrier time.Duration // time spent on handshakes and cooldowns since the slot last paused in yieldToRaft
+	grantedAt       time.Time
+	pendingCooldown time.Duration // how long the slot must still stay idle (see cooldownFactor)
+	usedSinceYield  time.Duration // time spent on handshakes and cooldowns since the slot last paused in yieldToRaft
 }
 
 // handshakeSource identifies the client program that a handshake comes from, before it has authenticated. The address is not enough,
@@ -130,7 +130,7 @@ func (s *handshakeScheduler) acquire(source handshakeSource, closed <-chan struc
 // release makes a slot available again after an idle period (see cooldownFactor), which is proportional to how long the slot was held.
 func (s *handshakeScheduler) release(slot *handshakeSlot) {
 	heldFor := time.Since(slot.grantedAt)
-	slot.usedSinceBarrier += (1 + cooldownFactor) * heldFor
+	slot.usedSinceYield += (1 + cooldownFactor) * heldFor
 	if slot.pendingCooldown += cooldownFactor * heldFor; slot.pendingCooldown < minCooldown {
 		s.returnSlot(slot)
 		return
@@ -146,13 +146,13 @@ func (s *handshakeScheduler) release(slot *handshakeSlot) {
 // latency above the fastest barrier so far (s.minBarrierLatency) counts as time spent waiting for the CPU, and the slot sleeps for that long.
 func (s *handshakeScheduler) yieldToRaft(slot *handshakeSlot) {
 	s.mu.Lock()
-	barrierDue := s.waiting.Len() > 0 && slot.usedSinceBarrier >= max(barrierInterval, s.minBarrierLatency)
+	barrierDue := s.waiting.Len() > 0 && slot.usedSinceYield >= max(barrierInterval, s.minBarrierLatency)
 	s.mu.Unlock()
 	barrier := s.barrier.Load()
 	if !barrierDue || barrier == nil {
 		return
 	}
-	slot.usedSinceBarrier = 0
+	slot.usedSinceYield = 0
 	ctx, cancel := context.WithTimeout(context.Background(), barrierTimeout)
 	defer cancel()
 	start := time.Now()

@@ -243,9 +243,9 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 		components.add("promotion", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, promotion) }))
 	}
 	collectors := slices.Concat(etcdMetrics, backupMetrics, diskMetrics, controllerMetrics, nodemetrics.Quota(node, config.QuotaBytes), []prometheus.Collector{nodeStatus, nodemetrics.Status{Node: node}, version.Collector(), meters, raftMetrics, certificates, handshakeErrors, access, &limiter.clients, holderMonitor})
-	elections := newElectionObserver(node, cluster.TimingOf(config.ElectionTimeout), ports.scheduler.resetBarrierLatency)
-	components.add("election observer", process.Background(ctx, elections.run))
-	apiHandler, err := newAPIHandler(store, node, elections, access, nodeStatus, auditLog, tracer, collectors, holderMonitor, limiter, config, logger)
+	raftElections := newElectionObserver(node, cluster.TimingOf(config.ElectionTimeout), ports.scheduler.resetBarrierLatency)
+	components.add("election observer", process.Background(ctx, raftElections.run))
+	apiHandler, err := newAPIHandler(store, node, raftElections, access, nodeStatus, auditLog, tracer, collectors, holderMonitor, limiter, config, logger)
 	if err != nil {
 		return err
 	}
@@ -259,7 +259,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	components.add("memory management", process.Background(ctx, limiter.run))
 	closeWatches := func(maxDuration time.Duration) {
 		nodeStatus.shuttingDown.Store(true)
-		store.drainWatches(min(reconnect.Period(limiter.clients.Count()), maxDuration), elections.waitUntilNoPeerServes)
+		store.drainWatches(min(reconnect.Period(limiter.clients.Count()), maxDuration), raftElections.waitUntilNoPeerServes)
 	}
 	components.add("watches", func() { closeWatches(reconnect.Longest) }) // added last so that it stops first, because draining the watches takes longest
 	logger.Info("serving", "version", version.Number, "id", config.ID, "url", config.AdvertiseURL, "peers", config.PeerListen,
@@ -285,7 +285,7 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 }
 
 // newAPIHandler registers the metrics collectors and returns the HTTP handler of the API port.
-func newAPIHandler(store httpapi.Store, node *cluster.Node, elections *electionObserver, access *accessControl, nodeStatus *statusReporter, auditLog *audit.Log, tracer trace.Tracer, collectors []prometheus.Collector, holderMonitor *holders.Monitor, limiter *memoryLimiter, config Config, logger hclog.Logger) (http.Handler, error) {
+func newAPIHandler(store httpapi.Store, node *cluster.Node, raftElections *electionObserver, access *accessControl, nodeStatus *statusReporter, auditLog *audit.Log, tracer trace.Tracer, collectors []prometheus.Collector, holderMonitor *holders.Monitor, limiter *memoryLimiter, config Config, logger hclog.Logger) (http.Handler, error) {
 	registry := prometheus.NewRegistry()
 	for _, collector := range collectors {
 		if err := registry.Register(collector); err != nil {
@@ -317,7 +317,7 @@ func newAPIHandler(store httpapi.Store, node *cluster.Node, elections *electionO
 		Tracer:        tracer,
 		Extra:         adminRoutes,
 		Guest:         nodeStatus.clusterHasEtcdPort,
-		Electing:      elections.inProgress,
+		Electing:      raftElections.inProgress,
 		Responded:     access.rejections.recordResponse,
 
 		Reauthenticator:     access.authenticator.Authenticator, // bypasses certificate usage tracking, which watch rechecks would distort
