@@ -136,7 +136,7 @@ func (p *prober) probe(ctx context.Context, id, incarnation string, addresses []
 }
 
 // locate sends req to the addresses, and returns the response and address of the node that has the given id and incarnation. If there is no such node, the
-// address is empty, and the response is that of any other node at addresses[0], so that the caller can see who runs there now.
+// address is empty, and the response is the one from addresses[0], if any. It shows the caller which node runs there now.
 func (p *prober) locate(ctx context.Context, id, incarnation string, addresses []string, req query) (response, string) {
 	var fallback response
 	if incarnation == "" {

@@ -78,8 +78,8 @@ func (r Recovery) salvage(dir string) (datadir.Contents, error) {
 // checksOldMembersAtStart reports whether a node recovered into an empty directory must verify at its first start that the old cluster is not serving.
 func (r Recovery) checksOldMembersAtStart() bool { return len(r.Node.Initial) == 1 && !r.Force }
 
-// FromBackup prepares a new cluster from a backup. Old nodes that reach the new cluster stop only if it has a record that it replaces their cluster.
-// That record is written only if r.InPlace or r.Node.Join is set. An error wraps ErrRefused if setting r.Force would override it.
+// FromBackup prepares a new cluster from a backup. If r.InPlace or r.Node.Join is set, the new cluster records which cluster it replaces, and the
+// old nodes stop serving when they contact it. Otherwise they keep running. Errors that r.Force can override wrap ErrRefused.
 func (r Recovery) FromBackup(ctx context.Context, state *fsm.State, manifest backup.Manifest) (RecoveryResult, error) {
 	if !r.InPlace {
 		var o recoveryOrigin
@@ -134,21 +134,21 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 	if cmp.Or(state, source.State, dir.State) == nil {
 		return result, cmp.Or(dir.Unreadable, fmt.Errorf("%s contains no data: check that its volume is mounted, or recover from another surviving node or from a backup", r.Node.Dir))
 	}
-	previousOrigin, formerAddress := originOf(dir.State), cmp.Or(formerAddressIn(dir.Contents, r.Node.ID), formerAddressIn(source, r.Node.ID))
-	survey, err := surveyMembers(ctx, node, dir.Contents, formerAddress, dir.Addresses[r.Node.ID], previousOrigin.First, previousOrigin.Original)
+	lastRecovery, formerAddress := originOf(dir.State), cmp.Or(formerAddressIn(dir.Contents, r.Node.ID), formerAddressIn(source, r.Node.ID))
+	survey, err := surveyMembers(ctx, node, dir.Contents, formerAddress, dir.Addresses[r.Node.ID], lastRecovery.First, lastRecovery.Original)
 	if err != nil {
 		return result, err
 	}
 	now, safetyErr, notes := time.Now(), survey.checkNoClusterServes(), survey.failures
 	o := recoveryOrigin{Prepared: now.UTC(), Others: survey.addresses, Alone: true, Clock: r.RevisionBump == 0}
-	o.Blind, o.Place = dir.Prepared && previousOrigin.Blind, formerAddress
+	o.Blind, o.Place = dir.Prepared && lastRecovery.Blind, formerAddress
 	replacedClusters, highestRevision := []trust.Generation{generationIn(dir.Contents)}, uint64(0)
 	if dir.State != nil {
 		highestRevision = dir.State.Revision()
 	}
 	var clusterIDKnown bool // whether the ID of the cluster that produced state is known
 	if state == nil && dir.Prepared {
-		dir.Cluster, dir.LogEnd = cmp.Or(previousOrigin.Replaces...), previousOrigin.LogEnd
+		dir.Cluster, dir.LogEnd = cmp.Or(lastRecovery.Replaces...), lastRecovery.LogEnd
 	}
 	if source.State != nil {
 		state, o.LogEnd, clusterIDKnown = source.State, source.LogEnd, source.Cluster != ""
@@ -173,7 +173,7 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 		}
 		replacedClusters = append(replacedClusters, trust.Generation{Replaces: strings.Split(backupAncestry, ",")})
 	}
-	if !clusterIDKnown { // record an unknown predecessor, so that two nodes that were restored separately still detect each other
+	if !clusterIDKnown { // record a placeholder for the old cluster's ID, so that two separately restored nodes still see that they replace the same cluster
 		replacedClusters = append(replacedClusters, trust.Generation{Replaces: []string{trust.Unidentified}})
 	}
 	if safetyErr != nil && !r.Force {
@@ -192,7 +192,7 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 	if r.Force && dir.Claimant != "" {
 		notes = append(notes, "safety check ignored because of --force: node "+dir.Claimant+" belongs to another cluster. When this node last started, it detected that cluster and refused to create a competing one. Both clusters may now serve the same Leases. If this recovery is not a test, stop the other cluster's nodes")
 	}
-	needsForce := safetyErr != nil || o.Blind || dir.Claimant != "" || dir.Prepared && previousOrigin.Forced
+	needsForce := safetyErr != nil || o.Blind || dir.Claimant != "" || dir.Prepared && lastRecovery.Forced
 	o.Replaces, o.Forced = trust.Ancestry(replacedClusters...), r.Force && needsForce
 	if o.Original = survey.findOriginalNode(o.Replaces); o.Original != "" {
 		notes = append(notes, "the data directory is a copy of the node that serves at "+o.Original+". If you start this node at an address that no member has used, it runs as a drill: the recovery is only a test, and does not replace the original cluster")
@@ -352,8 +352,8 @@ func generationIn(data datadir.Contents) trust.Generation {
 // from before that recovery. A recovery counts as real, not as a test, if the node starts at the returned address. Returning the current address
 // would therefore make a second test recovery on the same host look real.
 func formerAddressIn(data datadir.Contents, id string) string {
-	if previousOrigin := originOf(data.State); previousOrigin.Alone && len(data.Servers) <= 1 {
-		return previousOrigin.Place
+	if lastRecovery := originOf(data.State); lastRecovery.Alone && len(data.Servers) <= 1 {
+		return lastRecovery.Place
 	} else if data.Cluster == "" {
 		return ""
 	}

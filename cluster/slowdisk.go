@@ -49,8 +49,8 @@ func (l *timedLog) StoreLogs(entries []*raft.Log) error {
 	start := time.Now()
 	l.mu.Lock()
 	l.writeStart, l.slowTotal = start, l.recentDelay(start)
-	idle := start.Sub(l.lastEnd).Seconds() / (2 * l.timing.WatchFor).Seconds()
-	l.mean = time.Duration(float64(l.mean) * math.Exp2(-idle)) // decay the average while the disk is idle
+	idleHalfLives := start.Sub(l.lastEnd).Seconds() / (2 * l.timing.WatchFor).Seconds()
+	l.mean = time.Duration(float64(l.mean) * math.Exp2(-idleHalfLives)) // decay the average while the disk is idle
 	l.mu.Unlock()
 	err := l.LogStore.StoreLogs(entries)
 	took := time.Since(start)

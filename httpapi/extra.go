@@ -44,6 +44,7 @@ func (e Extra) endpoint(info requestInfo, r *http.Request, vars map[string]strin
 	return info
 }
 
+// serveExtra serves an endpoint of Config.Extra, such as the administration API, and encodes the result of its handler.
 func serveExtra(handler func(r *http.Request) (any, error), q *request) (*response, error) {
 	// Reject cross-origin requests to prevent CSRF: a browser attaches its client certificate even to a form that another site submits. Kubernetes API
 	// paths omit this check, because it would reject proxies that forward an Origin header, and kube-apiserver accepts those.

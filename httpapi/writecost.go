@@ -59,8 +59,8 @@ func (q *request) reserveForAttempt(current *fsm.Object, isRetry bool) error {
 	return q.reserveRepeatedWrite()
 }
 
-// reserveRepeatedWrite waits until a request may propose more than one command. Without this limit, many concurrent patches of one object
-// would all be recomputed each time one of them succeeds.
+// reserveRepeatedWrite takes one of the few slots for requests that propose several Raft commands. Without that limit, many concurrent patches of
+// one object would all be recomputed each time one of them succeeds.
 func (q *request) reserveRepeatedWrite() error {
 	ticket := &q.extraTickets().repeatedWrite
 	if ticket.Held() {
