@@ -108,5 +108,5 @@ func TestOthersOnTheMachineMayNotAskANode(t *testing.T) {
 	out, err := stranger.CombinedOutput()
 	require.Error(t, err)
 	assert.Contains(t, string(out), "only root and the user that runs the server may query")
-	assert.Contains(t, string(out), "run this as root")
+	assert.Contains(t, string(out), "Run this as root")
 }
