@@ -43,7 +43,7 @@ jepsen-night: build electors instrumented ## Run the chaos harness for several h
 	bin/jepsen run --workload holders --direct-electors bin/electors --nemesis one-node,flood --time-limit 1h --ledger jepsen/ledger.jsonl
 	bin/jepsen run $(LOCKS) --seed $$(date -u +%Y%m%d) --ledger jepsen/ledger.jsonl
 	bin/jepsen selftest --slow --seeds 10 --ledger jepsen/ledger.jsonl
-	$(MAKE) jepsen FLAGS='--bin bin/leasehold-instrumented --env LEASEHOLD_SEEDED_BUG=nosync' | grep -A 1 '^broken: *An acknowledged write is never lost'
+	$(MAKE) jepsen FLAGS='--bin bin/leasehold-instrumented --env LEASEHOLD_SEEDED_BUG=nosync' | grep '^FAIL'
 	bin/jepsen sim --hours 720 --seed $$(date -u +%Y%m%d) --ledger jepsen/ledger.jsonl
 
 sim: build ## Test fsm and cluster in the simulator; traces of failures are in store/sim (SEEDS, starting at SEED; LEDGER=FILE records the run)

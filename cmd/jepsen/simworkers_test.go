@@ -4,6 +4,8 @@ package main
 
 import (
 	"bytes"
+	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -57,4 +59,16 @@ func TestAPanicFailsOneSeedAndKeepsItsTrace(t *testing.T) {
 	trace, err := os.ReadFile(filepath.Join(out, "7", traceFile))
 	require.NoError(t, err)
 	assert.Contains(t, string(trace), "the last step\npanic: log not found")
+}
+
+func TestAnInterruptedRunSaysThatItHasNoReport(t *testing.T) {
+	file, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+	require.NoError(t, err)
+	defer file.Close()
+	defer func(stderr *os.File) { os.Stderr = stderr }(os.Stderr)
+	os.Stderr = file
+	assert.Equal(t, commandFailed, exitCode(fmt.Errorf("start n1: %w", context.Canceled)))
+	printed, err := os.ReadFile(file.Name())
+	require.NoError(t, err)
+	assert.Equal(t, "jepsen: interrupted; an unfinished run has no report\n", string(printed))
 }

@@ -39,7 +39,7 @@ var claims = []claim{
 		"kill, restart or power loss", faultIs("kill", "power-loss-one", "power-loss-all"), "acknowledged write", "make jepsen"},
 	{"A watch can resume on any node without a gap.", "W6", "W1 W2 W3 W4 W5 W7 W8 W9 W10",
 		"kill, restart, power loss or partition", faultIs("kill", "power-loss-one", "power-loss-all", "partition"), "watch event", "make jepsen"},
-	{"A write with an unknown outcome is reported as such.", "A3 A1 A2 A4", "", "fault", anyFault, "HTTP write timeout", "make jepsen"},
+	{"A write with an unknown outcome is reported as such.", "A3 A1 A2 A4", "", "fault", anyFault, "504 response", "make jepsen"},
 	{"A healthy holder keeps its Lease when one node fails.", "H1 H2", "",
 		"single-node failure", func(w history.Window) bool { return w.Family != "load" && w.Kind != "all-killed" }, "acknowledged write", "make holders"},
 	{"A healthy holder keeps its Lease while another user floods the cluster.", "H1", "", "flood", faultIs("load"), "acknowledged write", "make holders"},
@@ -60,7 +60,7 @@ func exposure(h *history.History, r *Results) map[string]int {
 		if op := &h.Operations[i]; !history.Writes(op.F) && op.Served() {
 			n["read"]++
 		} else if history.Writes(op.F) && op.Answer != nil && op.Answer.Code == 504 {
-			n["HTTP write timeout"]++ // without a response, the node had no chance to report a wrong outcome
+			n["504 response"]++ // without a response, the node had no chance to report a wrong outcome
 		}
 	}
 	return n
@@ -68,59 +68,87 @@ func exposure(h *history.History, r *Results) map[string]int {
 
 // assess sets r.Guarantees, the broken ones first. It adds what the run could not check to Sentence and to Unseen.
 func (r *Results) assess(h *history.History) {
-	counts, findings := exposure(h, r), slices.DeleteFunc(r.Findings(), func(f check.Finding) bool { return f.Verdict != check.Broken })
-	hadFault, listed := make(map[string]bool), make(map[string]bool) // by code
+	counts, violations := exposure(h, r), slices.DeleteFunc(r.Findings(), func(f check.Finding) bool { return f.Verdict != check.Broken })
+	tested := make(map[string]bool) // by code; lacks the codes that belong to no claim
 	var others []Guarantee
+	unchecked := 0
 	for _, c := range claims {
-		codes, all := strings.Fields(c.codes), strings.Fields(c.codes+" "+c.related)
 		faults := slices.DeleteFunc(slices.Clone(h.Windows), func(w history.Window) bool { return w.Error != "" || w.Effect == "" || !c.canBreak(w) })
-		for i, code := range all {
-			listed[code], hadFault[code] = true, hadFault[code] || i >= len(codes) || len(faults) > 0 && counts[c.unit] > 0
+		for _, code := range strings.Fields(c.codes) {
+			tested[code] = tested[code] || len(faults) > 0 && counts[c.unit] > 0
 		}
-		violation := slices.IndexFunc(findings, func(f check.Finding) bool { // two claims share H1, whose findings name their fault
-			return slices.Contains(all, f.Guarantee) && (f.Guarantee != "H1" || strings.Contains(f.Sentence, "flood-") == (c.fault == "flood"))
-		})
-		g := Guarantee{Text: c.text, Status: notChecked, Command: c.command}
-		switch {
-		case violation >= 0:
-			r.Guarantees = append(r.Guarantees, Guarantee{Text: c.text, Status: broken, Evidence: findings[violation].Sentence})
+		for _, code := range strings.Fields(c.related) {
+			tested[code] = true
+		}
+		if i := slices.IndexFunc(violations, func(f check.Finding) bool { return c.brokenBy(f, h) }); i >= 0 {
+			r.Guarantees = append(r.Guarantees, Guarantee{Text: c.text, Status: broken, Evidence: violations[i].Sentence})
 			continue
-		case !r.ran(codes[0]):
-			g.Evidence = "The run had no successful request that tests this guarantee."
-		case len(faults) == 0:
-			g.Evidence = "No " + c.fault + " was injected, or none had a visible effect."
-		case counts[c.unit] == 0:
-			g.Evidence = "The run had no " + c.unit + "."
-		case codes[0] == "H1" && slices.ContainsFunc(r.Results, func(c check.Result) bool { return c.More > 0 }):
-			g.Evidence, g.Command = "Some violations were not listed because there were too many, so this guarantee may also be broken. See the table of lost Leases.", ""
-		case r.doubt() != "":
-			g.Evidence, g.Command = "No violation was found, but that proves nothing: "+r.doubt(), ""
-		default:
-			var kinds []string
-			for kind, windows := range groups(faults, kindOf) {
-				kinds = append(kinds, fmt.Sprint(len(windows), " ", kind))
-			}
-			if len(kinds) > 4 {
-				kinds = []string{english.Count(len(kinds), "kind")}
-			}
-			g.Status, g.Command, g.Evidence = held, "", fmt.Sprintf("No violation in %s, under %s that could break it (%s).",
-				english.Count(counts[c.unit], c.unit), english.Count(len(faults), "fault"), strings.Join(kinds, ", "))
 		}
-		others = append(others, g)
+		g := r.assessUnbroken(c, faults, counts[c.unit])
+		if others = append(others, g); g.Status == notChecked {
+			unchecked++
+		}
 	}
-	if n := len(slices.DeleteFunc(slices.Clone(others), func(g Guarantee) bool { return g.Status == held })); n > 0 && r.Verdict == check.Pass {
-		r.Sentence += fmt.Sprintf(", but %d of %d guarantees could not be checked in this run", n, len(claims))
-	}
-	for _, f := range findings {
-		if !listed[f.Guarantee] {
-			listed[f.Guarantee], hadFault[f.Guarantee] = true, true
+	for _, f := range violations {
+		if _, listed := tested[f.Guarantee]; !listed {
+			tested[f.Guarantee] = true
 			r.Guarantees = append(r.Guarantees, Guarantee{Text: promise(f.Guarantee).Text, Status: broken, Evidence: f.Sentence})
 		}
 	}
-	r.Guarantees, r.Results = append(r.Guarantees, others...), slices.Clone(r.Results)
+	r.Guarantees = append(r.Guarantees, others...)
+	if unchecked > 0 && r.Verdict == check.Pass {
+		r.Sentence += fmt.Sprintf(", but %d of %d guarantees could not be checked in this run", unchecked, len(claims))
+	}
+	r.markUnseen(tested)
+}
+
+// brokenBy reports whether a violation breaks the claim. Two claims share H1: a lost Lease counts for the last fault that began before it.
+func (c claim) brokenBy(f check.Finding, h *history.History) bool {
+	afterFlood := false
+	for _, w := range h.Windows {
+		if w.Start <= f.Time {
+			afterFlood = w.Family == "load"
+		}
+	}
+	return slices.Contains(strings.Fields(c.codes+" "+c.related), f.Guarantee) && (f.Guarantee != "H1" || afterFlood == (c.fault == "flood"))
+}
+
+// assessUnbroken decides whether a claim without a violation held or was not checked. The faults could have broken it, and count
+// operations could have shown that.
+func (r *Results) assessUnbroken(c claim, faults []history.Window, count int) Guarantee {
+	g, code := Guarantee{Text: c.text, Status: notChecked}, strings.Fields(c.codes)[0]
+	switch {
+	case !r.ran(code):
+		g.Evidence, g.Command = "The run had no successful request that tests this guarantee.", c.command
+	case len(faults) == 0:
+		g.Evidence, g.Command = "No "+c.fault+" was injected, or none had a visible effect.", c.command
+	case count == 0:
+		g.Evidence, g.Command = "The run had no "+c.unit+".", c.command
+	case code == "H1" && slices.ContainsFunc(r.Results, func(c check.Result) bool { return c.More > 0 }):
+		g.Evidence = "Some violations were not listed because there were too many, so this guarantee may also be broken. See the table of lost Leases."
+	case r.doubt() != "":
+		g.Evidence = "No violation was found, but that proves nothing: " + r.doubt()
+	default:
+		var kinds []string
+		for kind, windows := range groups(faults, kindOf) {
+			kinds = append(kinds, fmt.Sprint(len(windows), " ", kind))
+		}
+		if len(kinds) > 4 {
+			kinds = []string{english.Count(len(kinds), "kind")}
+		}
+		g.Status, g.Evidence = held, fmt.Sprintf("No violation in %s. The run had %s (%s) that could break this guarantee.",
+			english.Count(count, c.unit), english.Count(len(faults), "fault"), strings.Join(kinds, ", "))
+	}
+	return g
+}
+
+// markUnseen adds each code for which tested is false to the Unseen of its checkers. A checker that has no other code loses its Pass.
+func (r *Results) markUnseen(tested map[string]bool) {
+	r.Results = slices.Clone(r.Results)
 	for i, result := range r.Results {
 		r.Results[i].Unseen = slices.DeleteFunc(slices.Clone(result.Judges), func(code string) bool {
-			return !slices.Contains(result.Unseen, code) && (hadFault[code] || !listed[code])
+			wasTested, listed := tested[code]
+			return !slices.Contains(result.Unseen, code) && (wasTested || !listed)
 		})
 		if result.Verdict == check.Pass && len(r.Results[i].Unseen) == len(result.Judges) {
 			r.Results[i].Verdict = check.Unseen

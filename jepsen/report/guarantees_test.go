@@ -171,23 +171,31 @@ func TestEveryViolationIsAtTheTop(t *testing.T) {
 }
 
 func TestFloodsAndNodeFailuresAreSeparateGuarantees(t *testing.T) {
-	flood := history.Window{Kind: "flood-lists", Fault: history.Fault{Family: "load", Effect: "lists"}}
-	kill := history.Window{Kind: "leader-killed", Fault: history.Fault{Family: "kill", Effect: "silent"}}
-	outage := history.Window{Kind: "all-killed", Fault: history.Fault{Family: "kill", Effect: "silent"}}
+	fault := func(kind, family string, start int64) history.Window {
+		return history.Window{Kind: kind, Start: start * second, Stop: (start + 10) * second, Fault: history.Fault{Name: "fault", Family: family, Effect: "slow"}}
+	}
+	kill, flood, outage := fault("leader-killed", "kill", 10), fault("flood-lists", "load", 30), fault("all-killed", "kill", 10)
 	omitted := 0
-	statuses := func(lost string, windows ...history.Window) [2]string {
-		holders := check.Result{Checker: "holders", Judges: []string{"H1"}, Checked: 9, More: omitted}
-		if lost != "" {
-			holders.Findings = []check.Finding{{Guarantee: "H1", Verdict: check.Broken, Sentence: "default-1 lost its Lease during " + lost}}
+	// statuses checks a run of 60 s in which one holder renews at 1 s, and loses its Lease at lostAt seconds unless that is 0.
+	statuses := func(lostAt int64, windows ...history.Window) [2]string {
+		tenure := &history.Tenure{Key: "a", Holder: "a", Duration: 15 * second, Reason: history.Lost}
+		h := &history.History{End: 60 * second, Windows: windows, Tenures: []history.Event{{Type: history.Lead, Time: second, Tenure: tenure}}}
+		h.Operations = []history.Operation{{F: history.Update, Request: &history.Request{Key: "a"}, Outcome: history.OK, Invoked: second, Returned: second}}
+		if lostAt > 0 {
+			h.Tenures = append(h.Tenures, history.Event{Type: history.Yield, Time: lostAt * second, Tenure: tenure})
 		}
-		r := summarize(&history.History{Windows: windows}, check.Report{Results: []check.Result{holders}, Counts: map[string]int{"writes.acked": 9}}, Run{})
+		verdict := check.JudgeHolders(h, check.HoldersOptions{Electors: 1})
+		verdict.Results[0].More = omitted
+		r := summarize(h, verdict, Run{})
 		return [2]string{guarantee(t, r, "one node fails").Status, guarantee(t, r, "floods").Status}
 	}
-	assert.Equal(t, [2]string{notChecked, notChecked}, statuses("", outage))
-	assert.Equal(t, [2]string{held, notChecked}, statuses("", kill))
-	assert.Equal(t, [2]string{notChecked, held}, statuses("", flood))
-	assert.Equal(t, [2]string{held, broken}, statuses("flood-lists-1", kill, flood))
-	assert.Equal(t, [2]string{broken, held}, statuses("leader-killed-1", kill, flood))
+	assert.Equal(t, [2]string{notChecked, notChecked}, statuses(0, outage))
+	assert.Equal(t, [2]string{held, notChecked}, statuses(0, kill))
+	assert.Equal(t, [2]string{notChecked, held}, statuses(0, flood))
+	assert.Equal(t, [2]string{broken, held}, statuses(15, kill, flood))
+	assert.Equal(t, [2]string{broken, held}, statuses(25, kill, flood), "after the kill has ended")
+	assert.Equal(t, [2]string{held, broken}, statuses(35, kill, flood))
+	assert.Equal(t, [2]string{held, broken}, statuses(45, kill, flood), "after the flood has ended")
 	omitted = 1
-	assert.Equal(t, [2]string{broken, notChecked}, statuses("leader-killed-1", kill, flood), "the omitted loss may be of the flood")
+	assert.Equal(t, [2]string{broken, notChecked}, statuses(15, kill, flood), "the omitted loss may be of the flood")
 }
