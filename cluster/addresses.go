@@ -18,10 +18,11 @@ type addresses struct {
 	placement placement.Record     // whether the data directory was moved or copied to this address; set by detectRelocation at startup
 	node      atomic.Pointer[Node] // nil until the Node has been created
 
-	mu         sync.Mutex                   // guards what follows
-	advertised map[string]string            // member ID -> the address that this member has advertised for itself since the local process started
-	stored     map[string]string            // member ID -> last known address; persisted under raftstore.KeyAddresses
-	reported   map[string]map[string]string // reporting member's ID -> member ID -> the address in the latest report
+	mu         sync.Mutex        // guards what follows
+	advertised map[string]string // member ID -> the address that this member has advertised for itself since the local process started
+	stored     map[string]string // member ID -> last known address; persisted under raftstore.KeyAddresses
+	// reported[a][b] is the address of member b, as member a has last reported it.
+	reported map[string]map[string]string
 }
 
 func newAddresses(initial map[string]string) *addresses {
@@ -117,7 +118,7 @@ func (a *addresses) known() map[string]string {
 			ids[string(server.ID)] = true
 		}
 	}
-	if len(ids) == 0 || n.admissionIndex.Load() != 0 { // the member list is empty, or may be outdated after a join, so add the stored and initial members
+	if len(ids) == 0 || n.joinIndex.Load() != 0 { // the member list is empty, or may be outdated after a join, so add the stored and initial members
 		a.mu.Lock()
 		for _, source := range []map[string]string{a.stored, a.initial} {
 			for id := range source {

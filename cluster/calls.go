@@ -18,20 +18,20 @@ const (
 	kindIdentity     byte = 2  // get a node's identity and cluster membership: empty -> identity
 	kindPropose      byte = 3  // propose commands: count (4 bytes), commands -> results, optional raftnet.Notice
 	kindReadIndex    byte = 4  // get a read index from the leader: empty -> index (8 bytes)
-	kindTransfer     byte = 5  // transfer leadership: ID of the target, or empty for any voter -> empty
+	kindTransfer     byte = 5  // transfer leadership: ID of the new leader (optional) -> empty
 	kindMember       byte = 6  // list or change the members: memberRequest -> memberResponse
 	kindLeave        byte = 7  // drain the receiver's clients before it is removed: the receiver's data directory ID (optional) -> empty
 	kindHash         byte = 8  // get the state hash at a log index: index (8 bytes) -> hash (8 bytes)
 	kindQuestion     byte = 9  // call Config.Answer on a member: argument of AskMembers -> result of Config.Answer
 	kindFsyncLatency byte = 10 // get the mean fsync latency of a ready member: empty -> nanoseconds (8 bytes)
-	kindSlowLeader   byte = 11 // compare views on whether the leader is slow: leader's ID if slow -> last log index (8 bytes), leader's ID if slow
+	kindSlowLeader   byte = 11 // ask whether the receiver finds the leader slow (see handleSlowLeader for the payloads)
 )
 
 // peerClient sends this node's RPCs to its peers.
 type peerClient struct{ *rpc.Client }
 
-// newPeerClient returns the RPC client. The client may close a connection as hung after an RPC timeout, but not in its first 2*Timing.Call.
-// That period exceeds the proposer's RPC timeout, so a timeout on an old connection cannot close the connection that replaced it.
+// newPeerClient returns the RPC client. When an RPC times out, the client closes the connection as hung, unless the connection is younger than
+// 2*Timing.Call. This minimum age exceeds the RPC timeout, so an RPC that was sent on an earlier connection cannot close a new one.
 func newPeerClient(n *Node) *peerClient {
 	return &peerClient{rpc.NewClient(n.ctx, helloExchanger{n}, 2*n.timing.Call, n.timing.Call/2)}
 }

@@ -17,7 +17,7 @@ func (n *Node) Close(ctx context.Context) error {
 	return n.lifecycle.stop(func() error {
 		n.readiness.stop()        // report not ready, so that clients move to another node
 		n.proposer.Close()        // no new proposals
-		n.drain(ctx)              // before the handover, because proposals in flight need a leader, which may be this node
+		n.drain(ctx)              // before the transfer, because proposals in flight need a leader, which may be this node
 		n.handOverLeadership(ctx) // saves the other nodes from waiting for an election timeout
 		return n.shutdown()
 	})
@@ -42,7 +42,7 @@ func (n *Node) shutdown() error {
 
 	n.stop()                                        // cancels n.ctx, which stops most goroutines
 	n.runRaftGroup.Wait()                           // after this, no goroutine starts Raft or does the leader's work
-	n.committer.Drain(2 * n.config.ElectionTimeout) // must precede stopRaft: a stopped Raft completes no pending entry
+	n.committer.Drain(2 * n.config.ElectionTimeout) // before stopRaft, because a stopped Raft never completes pending entries
 	_ = n.config.Listener.Close()                   // accept no more RPCs
 	if n.config.JoinListener != nil {
 		_ = n.config.JoinListener.Close()

@@ -12,11 +12,15 @@ import (
 // It is created on first use. Older versions can read it like any other object, so creating it does not require a higher feature level.
 var backupIDKey = fsm.Key{Resource: "cluster", Name: "id"}
 
-// ClusterID identifies a cluster in the names of its scheduled backups, and is therefore also called the backup ID. It is random, the same on all
-// nodes, and changes only in a restore or recovery. Nodes recognize their peers by a different ID, Status.Cluster.
+// ClusterID is the backup ID: the random ID that appears in the names of a cluster's scheduled backups. It is the same on all nodes, and changes only
+// in a restore or recovery.
+//
+// Despite its name, it is not the cluster ID by which nodes recognize their peers. That ID is Status.Cluster.
 type ClusterID struct {
-	Name  string // the random ID; "" if it has not been created yet
-	Since uint64 // the first revision after the last restore or recovery; 0 if there was none, or if it was done by a version without ClusterID
+	Name string // the random ID; "" if it has not been created yet
+	// Since is the revision at which the cluster started after its last restore or recovery. It is 0 if there was none, or if an old version did it
+	// and stored no backup ID.
+	Since uint64
 }
 
 // ClusterID returns the ID that labels this cluster's backups (not Status.Cluster), and creates it if needed. Its errors are those of Propose.

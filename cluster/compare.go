@@ -18,16 +18,17 @@ const (
 	compareInterval = time.Minute
 	// compareTimeout bounds the wait for the other members' state hashes. Each member must first apply the log up to the compared index.
 	compareTimeout = 20 * time.Second
-	// markPollInterval is the time between checks for a new mark (a log entry that triggers a comparison), and between retries of a hash request.
-	markPollInterval = time.Second
+	// hashCheckPollInterval is how often a node looks for a newly captured state to hash (see fsm.Mark), and how often it retries a request for a
+	// peer's hash.
+	hashCheckPollInterval = time.Second
 )
 
 // stateHashes stores the hashes of this node's state at recent marks. A mark is a log entry at which all replicas compare their states.
 type stateHashes struct {
-	mu          sync.Mutex        // guards what follows
-	hashes      map[uint64]uint64 // log index of a mark -> state hash; has at most maxStoredHashes entries
-	indexes     []uint64          // keys of hashes, oldest first
-	agreedIndex uint64            // log index of the last consistency check in which a majority had the same state hash as this node
+	mu                     sync.Mutex        // guards what follows
+	hashes                 map[uint64]uint64 // log index of a mark -> state hash; has at most maxStoredHashes entries
+	indexes                []uint64          // keys of hashes, oldest first
+	lastMajorityMatchIndex uint64            // log index of the last consistency check in which a majority had the same state hash as this node
 }
 
 // maxStoredHashes is how many past state hashes a node keeps, so that a lagging member can still compare its own with them.
@@ -64,23 +65,23 @@ func (c *stateHashes) last() (index, hash uint64) {
 	return index, c.hashes[index]
 }
 
-func (c *stateHashes) setAgreed(index uint64) {
+func (c *stateHashes) recordMajorityMatch(index uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.agreedIndex = max(c.agreedIndex, index)
+	c.lastMajorityMatchIndex = max(c.lastMajorityMatchIndex, index)
 }
 
-func (c *stateHashes) lastAgreed() uint64 {
+func (c *stateHashes) lastMajorityMatch() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.agreedIndex
+	return c.lastMajorityMatchIndex
 }
 
 // compareReplicas checks this node's state against the other members' until ctx is done. Once a minute the leader commits a marker entry (a
 // mark), and each node asks the others for their state hash at that index. If a majority agrees on a hash that differs from this node's,
 // the node exits, and will not start with this data directory again.
 func (n *Node) compareReplicas(ctx context.Context) {
-	ticker := time.NewTicker(n.overridable("lookForMark", markPollInterval, markPollInterval/10))
+	ticker := time.NewTicker(n.overridable("lookForMark", hashCheckPollInterval, hashCheckPollInterval/10))
 	defer ticker.Stop()
 	last := time.Now()
 	for {
@@ -131,7 +132,7 @@ func (n *Node) compareAt(ctx context.Context, index uint64) error {
 	}
 	wg.Wait()
 	if 2*len(nodesByHash[ownHash]) > memberCount {
-		n.stateHashes.setAgreed(index)
+		n.stateHashes.recordMajorityMatch(index)
 	}
 	if len(nodesByHash) == 1 {
 		return nil
@@ -168,7 +169,7 @@ func (c *peerClient) hashAt(ctx context.Context, peer string, index uint64) (uin
 		select {
 		case <-ctx.Done():
 			return 0, fmt.Errorf("get the state hash of %s at log index %d: %w", peer, index, ctx.Err())
-		case <-time.After(markPollInterval):
+		case <-time.After(hashCheckPollInterval):
 		}
 	}
 }

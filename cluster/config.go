@@ -27,8 +27,8 @@ type Config struct {
 	// cluster, Initial no longer defines the members, and is used to look up their addresses.
 	Initial map[string]string
 	// Advertise is the host:port at which the other members reach this node's peer port. It may change across restarts.
-	// If it is empty, this node advertises no address. It then also dials the members in Initial only at the addresses in Initial,
-	// because the addresses that they advertise may not be reachable from this node.
+	//
+	// If it is empty, this node advertises no address, and dials the members listed in Initial only at the addresses given there.
 	Advertise string
 	// Join lists peer addresses of an existing cluster. A node with an empty data directory joins that cluster, and uses Initial only to look
 	// up addresses. With JoinAsNonvoter, the node stays a non-voter until PromoteMember is called for it.
@@ -85,7 +85,8 @@ type Config struct {
 	Logger hclog.Logger
 
 	// ElectionTimeout sets Raft's heartbeat, election and leader lease timeouts. TimingOf derives the other timeouts from it. Default 500 ms.
-	// The leader lease is deliberately no shorter, or the leader would step down whenever stalled disks delay the followers' heartbeat responses.
+	// Raft's leader lease is usually shorter than its election timeout. Here it is equal, so that the leader does not step down when slow disks delay
+	// the followers' responses.
 	ElectionTimeout time.Duration
 	// CommitTimeout is how long an idle leader waits before it sends its commit index to a follower. Default 250 ms, at most half of ElectionTimeout.
 	CommitTimeout time.Duration

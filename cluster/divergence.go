@@ -41,11 +41,13 @@ func (n *Node) fullCommittedLog() lineage.History {
 	return h
 }
 
-// compareCommittedLogs reports whether a peer's committed log conflicts with this node's, according to either node. A conflict disconnects the peer, and a
-// later match reconnects it. If members were reverted to before a membership change, each side of a conflict can have a majority of its own voter set. So on a
-// conflict, this node also suspends serving if the peer has a leader and a different voter set that is at least as large.
+// compareCommittedLogs reports whether a peer's committed log conflicts with this node's. On a conflict, it disconnects the peer. It reconnects the
+// peer once the logs match again.
+//
+// Normally only one side of a conflict has a majority. But if some members were reverted to disk images from before a membership change, the two sides
+// have different voters, and both may have a leader. In that case, this node suspends serving unless its side has more voters.
 func (p *peers) compareCommittedLogs(resp response) (conflict bool) {
-	relation := max(resp.Relation, p.node.fullCommittedLog().Compare(resp.Committed))
+	relation := max(resp.LogRelation, p.node.fullCommittedLog().Compare(resp.Committed))
 	if relation == lineage.Conflict {
 		p.markDiverged(resp.ID, resp.Incarnation)
 	}
@@ -59,8 +61,8 @@ func (p *peers) compareCommittedLogs(resp response) (conflict bool) {
 	return agreement == trust.Diverged || agreement == trust.Outvoted
 }
 
-func (p *peers) markDiverged(id, incarnation string) {
-	if p.Diverge(id, cmp.Or(incarnation, p.LastContact(id).Incarnation, p.node.incarnationOf(id))) {
+func (p *peers) markDiverged(id, dataDirID string) {
+	if p.Diverge(id, cmp.Or(dataDirID, p.LastContact(id).Incarnation, p.node.dataDirIDOf(id))) {
 		p.node.logger.Error("disconnected from a member", "reason", trust.ConflictWith(id), "applied", p.node.committedLog().End.Index)
 	}
 }
@@ -86,8 +88,11 @@ func (p *peers) checkMayVote() error {
 	return nil
 }
 
-// reportedLogEnd returns the last log entry, which a recovery uses to find the node with the newest log. If this node was reverted to an older disk image as
-// leader and has not caught up, it returns its last applied entry instead, because entries written after the revert may conflict with acknowledged ones.
+// reportedLogEnd returns the log position that this node reports, by which a recovery finds the node with the newest data. Normally that is the last
+// log entry.
+//
+// If this node was reverted to an older disk image while it was the leader, its last entries may conflict with acknowledged ones. Until it has caught
+// up, it reports its last applied entry instead, and reverted is true.
 func (p *peers) reportedLogEnd() (end lineage.Point, reverted bool) {
 	if end = logEnd(p.node.raft()); !p.Record().Abstains(end) {
 		return end, false
@@ -98,7 +103,8 @@ func (p *peers) reportedLogEnd() (end lineage.Point, reverted bool) {
 // filterRPC implements raftnet.Transport.Screen: it checks an incoming Raft RPC for log conflicts, and returns an error to reject it.
 func (p *peers) filterRPC(call raft.WithRPCHeader, currentTerm func() uint64) error {
 	n, from := p.node, string(call.GetRPCHeader().ID)
-	// Read the committed log before calling currentTerm. In this order, any leader of the returned term or a later one must have all entries in committedLog.
+	// Read the committed log first and the term second. This order guarantees that every leader of that term, or of a later one, has all entries in
+	// committedLog.
 	committedLog := n.committedLog()
 	switch req := call.(type) {
 	case *raft.AppendEntriesRequest:
@@ -106,7 +112,8 @@ func (p *peers) filterRPC(call raft.WithRPCHeader, currentTerm func() uint64) er
 			p.markDiverged(from, "")
 		}
 		if req.Term >= currentTerm() && committedLog.Compare(raftnet.Previous(req)) == lineage.Conflict {
-			// A node that has lost entries does not vote until it has caught up. This leader's log conflicts with ours, so we never will: vote again.
+			// A node that has lost entries does not vote until it has caught up. But it can never catch up with a leader whose log conflicts with its
+			// own, so let it vote again.
 			p.EndAbstention()
 		}
 	case *raft.InstallSnapshotRequest:
@@ -178,20 +185,21 @@ type filteringTransport struct {
 
 // ackedLog is the highest committed index that a follower has acknowledged, and the ID of the follower's data directory at that time.
 type ackedLog struct {
-	incarnation string
-	index       uint64
+	dataDirID string
+	index     uint64
 }
 
 func (t *filteringTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if err := t.node.peers.Disconnected(string(id)); err != nil {
 		return err
 	}
-	incarnation := t.node.peers.LastContact(string(id)).Incarnation
+	dataDirID := t.node.peers.LastContact(string(id)).Incarnation
 	t.mu.Lock()
 	previousAck := t.acked[id]
 	t.mu.Unlock()
 	if err := t.Inner.AppendEntries(id, to, req, resp); err != nil {
-		if raftnet.Disputed(err) { // the follower has a different entry at the same index and term; probes miss this, as they compare only committed entries
+		// The follower has a different entry at the same index and term. Report it here: probes compare only committed entries, and would miss it.
+		if raftnet.Disputed(err) {
 			t.node.peers.Obstacle.Set(fmt.Errorf("%s says: %w. If this persists, see \"After a revert to a disk image\" in docs/reference/disk-images.md", id, err))
 		}
 		return err
@@ -201,10 +209,10 @@ func (t *filteringTransport) AppendEntries(id raft.ServerID, to raft.ServerAddre
 	if lostEntries {
 		delete(t.acked, id)
 	} else if resp.Success && req.LeaderCommitIndex > 0 {
-		t.acked[id] = ackedLog{incarnation, req.LeaderCommitIndex}
+		t.acked[id] = ackedLog{dataDirID, req.LeaderCommitIndex}
 	}
 	t.mu.Unlock()
-	if lostEntries && previousAck.incarnation == t.node.incarnationOf(string(id)) {
+	if lostEntries && previousAck.dataDirID == t.node.dataDirIDOf(string(id)) {
 		t.node.transport.Forget(id)
 		t.node.logger.Warn("a member was started from an older copy of its data directory, or its disk lost writes; sending the missing entries again",
 			"member", id, "acknowledged", previousAck.index, "has", resp.LastLog)

@@ -10,8 +10,8 @@ import (
 var (
 	// ErrUnknownOutcome says that a proposal may have been applied, may still be applied later, or may never be.
 	ErrUnknownOutcome = proposer.ErrUnknownOutcome
-	// ErrUnavailable says that nothing was done and a retry may succeed. Its text blames a missing quorum, the usual cause.
-	// For any other cause, wrap it with %.0w, which keeps errors.Is working but omits that text.
+	// ErrUnavailable says that nothing was done and a retry may succeed. Its message says that there is no quorum, which is the usual cause. To report
+	// another cause, wrap it with the verb %.0w, which prints nothing but keeps errors.Is working.
 	ErrUnavailable = proposer.ErrUnavailable
 	// ErrOverloaded says that nothing was done because too many requests are queued.
 	ErrOverloaded = rpc.ErrOverloaded
@@ -43,8 +43,8 @@ func isNotApplied(err error) bool { return errors.Is(err, errNotApplied) }
 // the votes and log entries that it acknowledged under this ID, so it must not take part in Raft until the cluster has removed the member.
 var ErrWiped = errors.New("the cluster has registered this node's ID with a different data directory: this node's data is missing or was replaced. Check that the data volume is mounted. If the data is lost, run `leasehold repair --data-is-lost` on an empty directory")
 
-// errIncarnationRejected is like ErrWiped, but comes from a single peer, which may lag or belong to another cluster. No quorum has confirmed it.
-var errIncarnationRejected = errors.New("this node's ID is registered with a different data directory")
+// errDataDirIDRejected is like ErrWiped, but comes from a single peer, which may lag or belong to another cluster. No quorum has confirmed it.
+var errDataDirIDRejected = errors.New("this node's ID is registered with a different data directory")
 
 // errFormerClusterData says that a new cluster cannot start from a restored state, because a node still has the former cluster's data.
 var errFormerClusterData = errors.New("see \"After a restore\" in docs/operations/troubleshooting.md")
@@ -65,7 +65,7 @@ var errorsByCode = map[string]error{
 	"hand over":  errMustTransferFirst,
 }
 
-// rejectionError is an error whose message is the field text (often received from another node), and which errors.Is matches to the field kind.
+// rejectionError pairs a message, often one received from another node, with a sentinel error that errors.Is can match.
 type rejectionError struct {
 	text string
 	kind error

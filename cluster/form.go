@@ -24,13 +24,13 @@ const surveyRetryInterval = 100 * time.Millisecond
 func (n *Node) loadBootstrapRecord() error {
 	n.bootstrapRecord.mu.Lock()
 	defer n.bootstrapRecord.mu.Unlock()
-	return loadJSON(n.stores.Stable, raftstore.KeyForming, &n.bootstrapRecord.incarnations)
+	return loadJSON(n.stores.Stable, raftstore.KeyForming, &n.bootstrapRecord.dataDirIDs)
 }
 
 // bootstrapOrJoin runs on a node with an empty data directory. It blocks until this node has bootstrapped or joined a cluster, or another node has
 // bootstrapped a cluster that includes this node. It returns ErrWiped if the cluster has a different data directory on record for this node's ID.
 func (n *Node) bootstrapOrJoin(ctx context.Context) error {
-	if n.admissionIndex.Load() != 0 && n.config.Seed == nil { // the node joined a cluster before a restart, and must not join a second one
+	if n.joinIndex.Load() != 0 && n.config.Seed == nil { // the node joined a cluster before a restart, and must not join a second one
 		return nil
 	}
 	if len(n.config.Join) > 0 && n.config.Seed == nil { // ignore Join if there is restored data, which a join would overwrite
@@ -39,16 +39,16 @@ func (n *Node) bootstrapOrJoin(ctx context.Context) error {
 	if len(n.config.Initial) == 0 {
 		return errors.New("the data directory is empty, and neither --initial-cluster nor --join is set")
 	}
-	if err := n.storeAdmissionIndex(0); err != nil { // a restored state starts a new cluster, so an earlier join no longer applies
+	if err := n.storeJoinIndex(0); err != nil { // a restored state starts a new cluster, so an earlier join no longer applies
 		return err
 	}
-	if n.peers.seedOrigin.Alone {
+	if n.peers.restoredOrigin.SingleNode {
 		if err := n.checkMayBootstrapAlone(ctx); err != nil {
 			return err
 		}
 	}
-	if incarnations := n.bootstrapRecord.known(); incarnations != nil {
-		return n.bootstrap(incarnations)
+	if dataDirIDs := n.bootstrapRecord.known(); dataDirIDs != nil {
+		return n.bootstrap(dataDirIDs)
 	}
 	if len(n.config.Initial) == 1 && n.config.Seed == nil && n.port != nil {
 		if err := n.blockIfAlreadyMember(ctx); err != nil {
@@ -57,13 +57,13 @@ func (n *Node) bootstrapOrJoin(ctx context.Context) error {
 	}
 	lowest := n.config.initialIDs()[0]
 	for lastLogged := ""; ; {
-		incarnations, alreadyMember, err := n.surveyInitialMembers(ctx)
+		dataDirIDs, alreadyMember, err := n.surveyInitialMembers(ctx)
 		if errors.Is(err, errFormerClusterData) {
 			if membershipErr := n.askWhetherMember(ctx); errors.Is(membershipErr, ErrWiped) {
-				return fmt.Errorf("the cluster from before the restore still has a quorum. To continue the restore, stop all nodes of that old cluster and start them with new data directories. To keep the old cluster instead, resolve this error: %w", membershipErr)
+				return fmt.Errorf("the cluster from before the restore still has a quorum. To continue the restore, stop all nodes of that old cluster and start them with new data directories. To keep the old cluster instead, repair this node. The old cluster reports: %w", membershipErr)
 			}
 		}
-		if errors.Is(err, errIncarnationRejected) {
+		if errors.Is(err, errDataDirIDRejected) {
 			err = n.confirmWiped(ctx, err)
 		}
 		switch {
@@ -72,7 +72,7 @@ func (n *Node) bootstrapOrJoin(ctx context.Context) error {
 		case alreadyMember:
 			return nil
 		case err == nil && n.config.ID == lowest:
-			return n.bootstrap(incarnations)
+			return n.bootstrap(dataDirIDs)
 		case err == nil:
 			err = fmt.Errorf("waiting for %s to form the cluster", lowest)
 		}
@@ -97,7 +97,7 @@ func (n *Node) bootstrapOrJoin(ctx context.Context) error {
 // briefly to be dialed: a cluster dials its members at least every two election timeouts. If a cluster dials this node, the call blocks until ctx is done.
 func (n *Node) blockIfAlreadyMember(ctx context.Context) error {
 	n.waitForOtherClusters(ctx)
-	return n.blockIfClaimed(ctx, "the data directory is empty, but %s expects this node to be a member of its cluster: check that the data volume is mounted. "+
+	return n.blockIfRivalFound(ctx, "the data directory is empty, but %s expects this node to be a member of its cluster: check that the data volume is mounted. "+
 		"If the data is lost, stop this node and run `leasehold repair --data-is-lost` (after a recovery or restore, add --config and --join). "+
 		"If that cluster is no longer in use, stop its nodes and restart this node with a new data directory")
 }
@@ -113,17 +113,17 @@ func (n *Node) waitForOtherClusters(ctx context.Context) {
 	}
 }
 
-// blockIfClaimed blocks until ctx is done if a claimant is on record: another node whose cluster or data would conflict with a bootstrap
-// by this node. It first logs format, with the claimant's name in place of %s. Without a claimant, it returns at once.
-func (n *Node) blockIfClaimed(ctx context.Context, format string) error {
-	claimant := n.peers.Record().Claimant
-	if claimant == "" {
+// blockIfRivalFound returns at once, unless this node has found another node whose cluster or data makes a bootstrap unsafe. In that case, it logs
+// format, with the other node's name in place of %s, and blocks until ctx is done.
+func (n *Node) blockIfRivalFound(ctx context.Context, format string) error {
+	rivalNode := n.peers.Record().Claimant
+	if rivalNode == "" {
 		return ctx.Err()
 	}
 	if err := n.peers.store(); err != nil {
 		return err
 	}
-	reason := fmt.Errorf(format, claimant)
+	reason := fmt.Errorf(format, rivalNode)
 	n.logger.Error("not bootstrapping a new cluster", "reason", reason)
 	n.readiness.recordFailure(reason)
 	<-ctx.Done()
@@ -133,7 +133,8 @@ func (n *Node) blockIfClaimed(ctx context.Context, format string) error {
 // confirmWiped checks one peer's claim that this node's ID is registered with a different data directory. It returns ErrWiped if a quorum
 // confirms the claim, and a retryable error if not.
 func (n *Node) confirmWiped(ctx context.Context, rejection error) error {
-	if n.config.JoinDial == nil { // without joins no member is ever replaced, so the peer's information cannot be stale
+	// Without JoinDial, the members never change, so the peer cannot be out of date and its report is enough.
+	if n.config.JoinDial == nil {
 		return ErrWiped
 	}
 	if err := n.askWhetherMember(ctx); errors.Is(err, ErrWiped) {
@@ -142,9 +143,10 @@ func (n *Node) confirmWiped(ctx context.Context, rejection error) error {
 	return fmt.Errorf("%w (this is one peer's report, which no majority has confirmed yet). Check that each node has its own data volume mounted", rejection)
 }
 
-// surveyInitialMembers asks all other initial members for their identity. alreadyMember is true if one of them is in a cluster that has registered
-// this node's data directory. If it is false and err is nil, all their data directories are empty, and incarnations maps member IDs to directory IDs.
-func (n *Node) surveyInitialMembers(ctx context.Context) (incarnations map[string]string, alreadyMember bool, err error) {
+// surveyInitialMembers asks all other initial members for their identity. There are two successful results:
+//   - alreadyMember is true: one of them is in a cluster that already includes this node's data directory.
+//   - alreadyMember is false: all their data directories are empty, and dataDirIDs maps each member's ID to its data directory ID.
+func (n *Node) surveyInitialMembers(ctx context.Context) (dataDirIDs map[string]string, alreadyMember bool, err error) {
 	type result struct {
 		id  identity
 		err error
@@ -163,29 +165,29 @@ func (n *Node) surveyInitialMembers(ctx context.Context) (incarnations map[strin
 			done <- result{peerInfo, err}
 		}()
 	}
-	incarnations = map[string]string{n.config.ID: n.config.Incarnation}
+	dataDirIDs = map[string]string{n.config.ID: n.config.Incarnation}
 	var unreachable []string
 	restoreInProgress := n.lifecycle.load().phase == restoring
 	results := make(map[string]result)
 	for id, done := range responses {
 		results[id] = <-done
-		restoreInProgress = restoreInProgress || results[id].id.Restored
+		restoreInProgress = restoreInProgress || results[id].id.Restoring
 	}
 	for _, id := range slices.Sorted(maps.Keys(responses)) { // sorted, so that the same reason always has the same text and is logged once
 		reply := results[id]
-		incarnationMismatch := errors.Is(reply.err, errIncarnationRejected) || reply.id.Known != "" && reply.id.Known != n.config.Incarnation
+		dataDirIDMismatch := errors.Is(reply.err, errDataDirIDRejected) || reply.id.CallerDataDirID != "" && reply.id.CallerDataDirID != n.config.Incarnation
 		switch {
-		case restoreInProgress && (incarnationMismatch || reply.err == nil && !reply.id.Empty && reply.id.Known == ""):
+		case restoreInProgress && (dataDirIDMismatch || reply.err == nil && !reply.id.Empty && reply.id.CallerDataDirID == ""):
 			return nil, false, rejectionError{fmt.Sprintf("a restore is in progress, but %s still has data of the former cluster. To continue the restore, restart %s with a new, empty data directory, and keep the old one as a backup", id, id), errFormerClusterData}
-		case errors.Is(reply.err, errIncarnationRejected):
+		case errors.Is(reply.err, errDataDirIDRejected):
 			return nil, false, reply.err
 		case reply.err != nil:
 			unreachable = append(unreachable, id)
 			err = fmt.Errorf("waiting for %s: %w", strings.Join(unreachable, ", "), reply.err)
-		case reply.id.Known == n.config.Incarnation:
+		case reply.id.CallerDataDirID == n.config.Incarnation:
 			alreadyMember = true
-		case reply.id.Known != "":
-			return nil, false, fmt.Errorf("%s says: %w", id, errIncarnationRejected)
+		case reply.id.CallerDataDirID != "":
+			return nil, false, fmt.Errorf("%s says: %w", id, errDataDirIDRejected)
 		case !reply.id.Empty:
 			err = fmt.Errorf("%s belongs to a cluster that does not know this node yet. If this persists, start this node with --join to become a member. "+
 				"To form a new cluster instead, restart %s with a new, empty data directory", id, id)
@@ -193,10 +195,10 @@ func (n *Node) surveyInitialMembers(ctx context.Context) (incarnations map[strin
 			err = fmt.Errorf("%s was started with the members %s, but this node with %s: set the same --initial-cluster on all nodes",
 				id, strings.Join(reply.id.Initial, ", "), strings.Join(n.config.initialIDs(), ", "))
 		default:
-			incarnations[id] = reply.id.Incarnation
+			dataDirIDs[id] = reply.id.Incarnation
 		}
 	}
-	return incarnations, alreadyMember, err
+	return dataDirIDs, alreadyMember, err
 }
 
 // bootstrapIncomplete reports whether this node crashed during bootstrap, before it wrote a log entry or a snapshot. A stored term does not
@@ -214,13 +216,13 @@ func (n *Node) bootstrapIncomplete() (bool, error) {
 }
 
 // bootstrap creates a new cluster of all initial members, by writing its first configuration to this node's stores.
-func (n *Node) bootstrap(incarnations map[string]string) error {
-	if err := n.stores.Stable.Set([]byte(raftstore.KeyForming), encodeJSON(incarnations)); err != nil {
+func (n *Node) bootstrap(dataDirIDs map[string]string) error {
+	if err := n.stores.Stable.Set([]byte(raftstore.KeyForming), encodeJSON(dataDirIDs)); err != nil {
 		return err
 	}
 	var members raft.Configuration
 	for _, id := range n.config.initialIDs() {
-		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(id), Address: raftAddress(id, incarnations[id])})
+		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(id), Address: raftAddress(id, dataDirIDs[id])})
 	}
 	// This is equivalent to raft.BootstrapCluster, which cannot be repeated after a crash halfway through.
 	term, err := n.stores.Stable.GetUint64([]byte(raftstore.KeyCurrentTerm))
@@ -234,7 +236,7 @@ func (n *Node) bootstrap(incarnations map[string]string) error {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
 	n.bootstrapRecord.mu.Lock()
-	n.bootstrapRecord.incarnations = incarnations
+	n.bootstrapRecord.dataDirIDs = dataDirIDs
 	n.bootstrapRecord.mu.Unlock()
 	n.logger.Info("formed a new cluster", "members", n.config.initialIDs())
 	return nil
@@ -259,14 +261,15 @@ func (n *Node) initLog(members raft.Configuration) error {
 	return sink.Close()
 }
 
-// commitInitialMembers commits the IDs of the members' data directories (incarnations), before this leader accepts proposals. It takes them
-// from Raft's configuration. v0.3.0 and earlier did not store them there, so for a cluster that they formed, it asks the member that bootstrapped it.
+// commitInitialMembers commits the initial members' data directory IDs (incarnations) to the state machine, before this leader accepts proposals. It
+// takes the IDs from Raft's configuration. If v0.3.0 or earlier created the cluster, the configuration lacks them, so it asks the member that
+// bootstrapped the cluster.
 func (n *Node) commitInitialMembers(ctx context.Context) error {
-	incarnations := make(map[string]string)
+	dataDirIDs := make(map[string]string)
 	for _, server := range n.servers() {
-		incarnations[string(server.ID)] = n.incarnationOf(string(server.ID))
+		dataDirIDs[string(server.ID)] = n.dataDirIDOf(string(server.ID))
 	}
-	if incarnations[n.config.ID] == "" {
+	if dataDirIDs[n.config.ID] == "" {
 		if len(n.config.Initial) == 0 {
 			return errors.New("the cluster did not finish recording its members when it first started: set --initial-cluster to the original members")
 		}
@@ -274,11 +277,11 @@ func (n *Node) commitInitialMembers(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if incarnations = peerInfo.Forming; incarnations == nil {
+		if dataDirIDs = peerInfo.InitialDataDirIDs; dataDirIDs == nil {
 			return errors.New("failed to record the cluster's initial members: the first startup did not finish, and the node that bootstrapped the cluster no longer has the member list")
 		}
 	}
-	_, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpForm, Incarnations: incarnations})
+	_, err := n.committer.Commit(ctx, fsm.Command{Op: fsm.OpForm, Incarnations: dataDirIDs})
 	return err
 }
 

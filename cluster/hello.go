@@ -20,29 +20,29 @@ import (
 // hello is the first frame in each direction of an RPC connection. It identifies the sender, and the node that the sender expects at the
 // other end.
 type hello struct {
-	Version     int    `json:"version"`
-	ID          string `json:"id"`
-	Incarnation string `json:"incarnation"`
-	Cluster     string `json:"cluster,omitempty"`
-	Process     string `json:"process,omitempty"`   // random ID of the sender's process
-	Peer        string `json:"peer"`                // the node ID that the sender expects the receiver to have
-	Directory   string `json:"directory,omitempty"` // the data directory ID that the sender expects the receiver to have
-	Address     string `json:"address,omitempty"`   // the sender's peer address
-	Refusal     string `json:"refusal,omitempty"`   // only in the response: why the connection is rejected
-	Wiped       bool   `json:"wiped,omitempty"`     // only in the response: the caller is rejected because its ID is registered with another data directory
+	Version       int    `json:"version"`
+	ID            string `json:"id"`
+	Incarnation   string `json:"incarnation"`
+	Cluster       string `json:"cluster,omitempty"`
+	Process       string `json:"process,omitempty"`   // random ID of the sender's process
+	Peer          string `json:"peer"`                // the node ID that the sender expects the receiver to have
+	PeerDataDirID string `json:"directory,omitempty"` // the data directory ID that the sender expects the receiver to have
+	Address       string `json:"address,omitempty"`   // the sender's peer address
+	Refusal       string `json:"refusal,omitempty"`   // only in the response: why the connection is rejected
+	Wiped         bool   `json:"wiped,omitempty"`     // only in the response: the caller is rejected because its ID is registered with another data directory
 }
 
 const helloVersion = 1
 
 func (h hello) introduction() peerport.Introduction {
-	return peerport.Introduction{Cluster: h.Cluster, Incarnation: h.Incarnation, Process: h.Process, Expects: h.Directory}
+	return peerport.Introduction{Cluster: h.Cluster, Incarnation: h.Incarnation, Process: h.Process, Expects: h.PeerDataDirID}
 }
 
 func (n *Node) hello(peer string) hello {
 	own := n.peers.introductionFor(peer)
 	return hello{
 		Version: helloVersion, ID: n.config.ID, Peer: peer, Address: n.config.Advertise,
-		Cluster: own.Cluster, Incarnation: own.Incarnation, Process: own.Process, Directory: own.Expects,
+		Cluster: own.Cluster, Incarnation: own.Incarnation, Process: own.Process, PeerDataDirID: own.Expects,
 	}
 }
 
@@ -51,11 +51,12 @@ type identity struct {
 	ID          string `json:"id"`
 	Incarnation string `json:"incarnation"`
 	Empty       bool   `json:"empty"`              // the responder's data directory belongs to no cluster
-	Formed      bool   `json:"formed"`             // the responder's state machine lists the responder as a member
-	Restored    bool   `json:"restored,omitempty"` // the responder is about to bootstrap a cluster from a restored state
-	Known       string `json:"known"`              // the data directory ID that the responder has on record for the caller; empty unless the caller is a voter
+	IsMember    bool   `json:"formed"`             // the responder's state machine lists the responder as a member
+	Restoring   bool   `json:"restored,omitempty"` // the responder is about to bootstrap a cluster from a restored state
+	// CallerDataDirID is the caller's data directory ID according to the responder. It is empty unless the caller is a voter.
+	CallerDataDirID string `json:"known"`
 
-	Forming map[string]string `json:"forming,omitempty"` // if the responder bootstrapped the cluster, the initial members' data directory IDs by node ID
+	InitialDataDirIDs map[string]string `json:"forming,omitempty"` // if the responder bootstrapped the cluster, the initial members' data directory IDs by node ID
 
 	Level     uint64            `json:"level,omitempty"` // the highest feature level that the responder supports; 0 means fsm.LevelFirst
 	Version   string            `json:"version,omitempty"`
@@ -83,8 +84,8 @@ func (g helloExchanger) Greeted(peer string, resp []byte) error {
 	switch {
 	case peerHello.Wiped:
 		g.node.directoryIDRejected.Store(true)
-		g.node.recordRejectingMember(peerHello.ID, peerHello.Incarnation)
-		return fmt.Errorf("%s rejected the connection: %w", peer, errIncarnationRejected)
+		g.node.saveClusterHintForRepair(peerHello.ID, peerHello.Incarnation)
+		return fmt.Errorf("%s rejected the connection: %w", peer, errDataDirIDRejected)
 	case peerHello.Refusal != "":
 		err := fmt.Errorf("%s rejected the connection: %s", peer, peerHello.Refusal)
 		g.node.peers.Obstacle.Set(err)
@@ -143,21 +144,22 @@ func authenticatedID(conn net.Conn) string {
 
 func (n *Node) identity(callerID string) identity {
 	known := ""
-	if n.isVoter(callerID) { // a non-voter is told no data directory ID, so it sends its join request again, which completes an interrupted join
-		known = n.incarnationOf(callerID)
+	// Leave the ID empty for a non-voter. It then repeats its join request, in case its first join was interrupted.
+	if n.isVoter(callerID) {
+		known = n.dataDirIDOf(callerID)
 	}
 	return identity{
-		Forming:     n.bootstrapRecord.known(),
-		ID:          n.config.ID,
-		Incarnation: n.config.Incarnation,
-		Empty:       n.raft() == nil,
-		Formed:      n.isRecordedMember(),
-		Restored:    n.lifecycle.load().phase == restoring,
-		Known:       known,
-		Level:       fsm.LevelNewest,
-		Version:     n.config.Version,
-		Initial:     n.idsToBootstrap(),
-		Addresses:   n.addresses.known(),
+		InitialDataDirIDs: n.bootstrapRecord.known(),
+		ID:                n.config.ID,
+		Incarnation:       n.config.Incarnation,
+		Empty:             n.raft() == nil,
+		IsMember:          n.isRecordedMember(),
+		Restoring:         n.lifecycle.load().phase == restoring,
+		CallerDataDirID:   known,
+		Level:             fsm.LevelNewest,
+		Version:           n.config.Version,
+		Initial:           n.idsToBootstrap(),
+		Addresses:         n.addresses.known(),
 	}
 }
 
@@ -177,28 +179,30 @@ func encodeJSON(v any) []byte {
 	return data
 }
 
-// bootstrapRecord has the data directory IDs (incarnations) of all initial members. The bootstrapping member persists them before it creates the cluster, and
-// reuses them after a crash, because it can collect them from the other members only while none of those has started Raft.
+// bootstrapRecord has the data directory IDs (incarnations) of all initial members. The member that bootstraps the cluster collects the IDs from the
+// others, and persists them before it creates the cluster. After a crash it uses the persisted IDs, because members that have meanwhile started Raft
+// no longer take part in a bootstrap.
 type bootstrapRecord struct {
-	mu           sync.Mutex // guards incarnations
-	incarnations map[string]string
+	mu         sync.Mutex // guards dataDirIDs
+	dataDirIDs map[string]string
 }
 
 // known returns the data directory IDs by member ID, or nil if this node has not bootstrapped a cluster. The map never changes.
 func (f *bootstrapRecord) known() map[string]string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.incarnations
+	return f.dataDirIDs
 }
 
-// recordRejectingMember records a member whose cluster expects this node to have a different data directory. It writes datadir.MembersFile, unless that file
-// exists. If the data directory is otherwise empty, `leasehold repair` needs the file to identify this node's cluster.
-func (n *Node) recordRejectingMember(memberID, incarnation string) {
-	if n.config.Dir == "" || incarnation == "" || durable.Exists(filepath.Join(n.config.Dir, datadir.MembersFile)) {
+// saveClusterHintForRepair is called when a node without data learns that it is a member of another node's cluster. It saves that other node's IDs in
+// datadir.MembersFile, unless the file exists. `leasehold repair` uses the file to find out which cluster the otherwise empty data directory belongs
+// to.
+func (n *Node) saveClusterHintForRepair(memberID, dataDirID string) {
+	if n.config.Dir == "" || dataDirID == "" || durable.Exists(filepath.Join(n.config.Dir, datadir.MembersFile)) {
 		return
 	}
-	n.recordRejectionOnce.Do(func() {
-		if err := (datadir.Members{memberID: incarnation}).Write(n.config.Dir); err != nil {
+	n.clusterHintOnce.Do(func() {
+		if err := (datadir.Members{memberID: dataDirID}).Write(n.config.Dir); err != nil {
 			n.logger.Debug("failed to record in the data directory which member rejected this node", "error", err)
 		}
 	})

@@ -9,42 +9,45 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/datadir"
 )
 
-// An incarnation is the random ID of a data directory. A replacement node may reuse a removed member's node ID, but a vote must belong to one data directory.
-// So a member's address in Raft's configuration is ID/INCARNATION. Recording the incarnation only in the state machine would not be enough, because Raft acts
-// on a configuration before it is applied. v0.3.0 and earlier write only the node ID as the address, and never use the address.
+// An incarnation is the random ID of a data directory. A new node may reuse the node ID of a removed member, but must not inherit that member's vote.
+// So Raft's configuration identifies each member by both IDs: its Raft address has the form ID/INCARNATION. Recording the incarnation only in the
+// state machine would be too late, because Raft acts on a configuration before it is applied.
+//
+// v0.3.0 and earlier write only the node ID as the Raft address, and never read it.
 
-func raftAddress(id, incarnation string) raft.ServerAddress {
-	if incarnation == "" {
+func raftAddress(id, dataDirID string) raft.ServerAddress {
+	if dataDirID == "" {
 		return raft.ServerAddress(id)
 	}
-	return raft.ServerAddress(id + "/" + incarnation)
+	return raft.ServerAddress(id + "/" + dataDirID)
 }
 
-// configuredIncarnation returns the ID of a member's data directory according to Raft's latest configuration, or "". started is false until Raft runs.
-func (n *Node) configuredIncarnation(id string) (incarnation string, started bool) {
+// dataDirIDInRaftConfig returns the ID of a member's data directory according to Raft's latest configuration, or "". started is false until Raft runs.
+func (n *Node) dataDirIDInRaftConfig(id string) (dataDirID string, started bool) {
 	if n == nil || n.raft() == nil {
 		return "", false
 	}
 	servers := n.servers()
 	if i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == id }); i >= 0 {
-		if incarnation, found := strings.CutPrefix(string(servers[i].Address), id+"/"); found {
-			return incarnation, true
+		if dataDirID, found := strings.CutPrefix(string(servers[i].Address), id+"/"); found {
+			return dataDirID, true
 		}
 	}
 	return "", true
 }
 
-// incarnationOf returns the ID of a member's data directory, or "" if it is unknown. It always returns "" while this node is catching up
+// dataDirIDOf returns the ID of a member's data directory, or "" if it is unknown. It always returns "" while this node is catching up
 // after a join, because its Raft configuration may be outdated until then.
-func (n *Node) incarnationOf(id string) string {
-	if n.admissionIndex.Load() != 0 {
+func (n *Node) dataDirIDOf(id string) string {
+	if n.joinIndex.Load() != 0 {
 		return ""
 	}
-	if incarnation, _ := n.configuredIncarnation(id); incarnation != "" || !n.inConfiguration(id) {
-		return incarnation
+	if dataDirID, _ := n.dataDirIDInRaftConfig(id); dataDirID != "" || !n.inConfiguration(id) {
+		return dataDirID
 	}
-	// v0.3.0 and earlier left the incarnation out of Raft's configuration. Fall back to the first of these lists that has this node's own incarnation.
-	for _, known := range []datadir.Members{n.memberIncarnations(), n.membersAtStart, n.bootstrapRecord.known()} {
+	// v0.3.0 and earlier did not write incarnations to Raft's configuration, so look in the other member lists. Use a list only if it has this node's
+	// own incarnation, which shows that it describes this node's cluster.
+	for _, known := range []datadir.Members{n.memberDataDirIDs(), n.membersAtStart, n.bootstrapRecord.known()} {
 		if known[n.config.ID] == n.config.Incarnation {
 			return known[id]
 		}
@@ -62,7 +65,7 @@ func (n *Node) votersIfLeaderKnown() []string {
 
 func (n *Node) voterRaftAddresses() (names []string) {
 	for _, id := range voterIDs(n.servers()) {
-		names = append(names, string(raftAddress(id, n.incarnationOf(id))))
+		names = append(names, string(raftAddress(id, n.dataDirIDOf(id))))
 	}
 	slices.Sort(names)
 	return names

@@ -35,7 +35,7 @@ func (n *Node) joinCluster(ctx context.Context) error {
 					return err
 				}
 				n.peers.LearnCluster(resp.Cluster)
-				return cmp.Or(n.peers.store(), n.storeAdmissionIndex(resp.Admission))
+				return cmp.Or(n.peers.store(), n.storeJoinIndex(resp.JoinIndex))
 			}
 			if errors.Is(err, ErrWiped) || ctx.Err() != nil {
 				return err
@@ -60,9 +60,11 @@ func (n *Node) joinCluster(ctx context.Context) error {
 	}
 }
 
-// requestJoin asks the node at address to add this node to its cluster. A request that appears to fail may still succeed, and if this node then joined a second
-// cluster, the first would overwrite its data. To prevent that, this node starts with a dry run (purposeCheckJoin), persists Config.Join before it sends a real
-// request, and uses only those addresses from then on.
+// requestJoin asks the node at address to add this node to its cluster.
+//
+// A request that times out may still succeed. If this node then joined a second cluster, the first cluster would overwrite its data. To prevent that,
+// this node first sends a dry run (purposeCheckJoin). If that passes, it persists Config.Join, sends the real request, and never tries other
+// addresses.
 func (n *Node) requestJoin(ctx context.Context, address string) (response, error) {
 	if n.joinAddressesStored {
 		return n.sendQuery(ctx, address, n.newQuery(purposeJoin))

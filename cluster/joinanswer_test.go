@@ -22,18 +22,18 @@ func TestAMemberThatCatchesUpAdmitsNobodyByItsRecords(t *testing.T) {
 	_, err := n.handleQuery(t.Context(), nil, question, nil)
 	require.ErrorContains(t, err, "has not caught up")
 
-	n.bootstrapRecord.incarnations = map[string]string{"joining": "one"}
+	n.bootstrapRecord.dataDirIDs = map[string]string{"joining": "one"}
 	_, err = n.handleQuery(t.Context(), nil, question, nil)
 	require.NoError(t, err, "the node that forms a cluster has put the initial members into the configuration")
 }
 
-// Otherwise the joining node would start Raft without an admission index.
+// Otherwise the joining node would start Raft without an join index.
 func TestAMemberThatCatchesUpVouchesForNobodyByItsRecords(t *testing.T) {
 	n := &Node{config: Config{ID: "late"}, machine: fsm.New(fsm.Options{}), addresses: new(addresses), lifecycle: newLifecycle(false)}
 	entry := fsm.AppendCommand([]byte{fsm.EntryHeader}, &fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMembers})
 	entry = fsm.AppendCommand(entry, &fsm.Command{Op: fsm.OpMember, Node: "joining", Incarnation: "one"})
 	n.machine.Apply(&raft.Log{Index: 1, Term: 1, Data: entry})
-	require.Empty(t, n.identity("joining").Known)
+	require.Empty(t, n.identity("joining").CallerDataDirID)
 }
 
 // An early part of the log may list only the node's own ID, but the node needs a peer to ask whether it was removed.
@@ -43,7 +43,7 @@ func TestANodeKeepsTheMembersOfItsJoinUntilItHasItsAdmission(t *testing.T) {
 	entry := fsm.AppendCommand([]byte{fsm.EntryHeader}, &fsm.Command{Op: fsm.OpForm, Incarnations: map[string]string{"a": "former"}})
 	n.machine.Apply(&raft.Log{Index: 1, Term: 1, Data: entry})
 	require.NotContains(t, n.addresses.known(), "b")
-	n.admissionIndex.Store(9)
+	n.joinIndex.Store(9)
 	require.Equal(t, "b:1", n.addresses.known()["b"])
 }
 

@@ -109,7 +109,7 @@ func (n *Node) prepareToLead(ctx context.Context) error {
 		}
 	}
 	termStart := lineage.Point{Index: index, Term: entry.Term, Leader: crc32.ChecksumIEEE([]byte(n.peers.processID))}
-	if _, err := n.committer.Commit(ctx, lineage.ClusterCommand(newClusterID(n.memberIncarnations())), lineage.TermCommand(termStart)); err != nil {
+	if _, err := n.committer.Commit(ctx, lineage.ClusterCommand(newClusterID(n.memberDataDirIDs())), lineage.TermCommand(termStart)); err != nil {
 		return err
 	}
 	// Lower the watch history's size limit now: a new or restored cluster starts with the default limit, and large writes could grow
@@ -127,8 +127,9 @@ func (n *Node) prepareToLead(ctx context.Context) error {
 	return nil
 }
 
-// rejectQueuedCommands periodically rejects all queued commands until stop is called. Proposers resend only those whose client is still waiting. Without this,
-// a new leader that is slow to become ready could commit a write that its client has given up on, ahead of that client's retry.
+// rejectQueuedCommands runs while a new leader is not yet ready. It periodically rejects all queued commands, until stop is called. The proposers then
+// resend only the commands whose clients are still waiting. Otherwise a write that its client has given up on could be committed much later, and make
+// the client's retry fail.
 func (n *Node) rejectQueuedCommands(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup

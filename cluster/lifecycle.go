@@ -31,7 +31,8 @@ type leaderTerm struct {
 	ctx    context.Context // canceled when this node loses leadership
 }
 
-// lifecycleState is an immutable snapshot. Its raft and term fields stay set during shutdown, so that the node can finish proposals and transfer leadership.
+// lifecycleState is the node's phase and the values that belong to it. It is immutable. The raft and term fields stay set during shutdown, so that the
+// node can finish proposals and transfer leadership.
 type lifecycleState struct {
 	phase         phase
 	raft          *raft.Raft    // nil until Raft has started

@@ -40,9 +40,11 @@ func (l *leaderLink) setSlowLeader(leader string) {
 	l.slowLeader = leader
 }
 
-// replaceSlowLeader replaces the leader whenever a majority of the voters reach it much more slowly than they reach each other, until ctx is done. Raft alone
-// keeps a leader as long as some heartbeats arrive, even if packet loss delays every RPC for seconds. The followers make the decision, because their
-// connections to each other still work.
+// replaceSlowLeader runs until ctx is done. It starts an election if a majority of the voters have a much slower connection to the leader than to each
+// other.
+//
+// Raft alone keeps a leader as long as some heartbeats arrive, even if packet loss delays every RPC for seconds. The followers make this decision,
+// because their connections to each other still work.
 func (n *Node) replaceSlowLeader(ctx context.Context) {
 	for {
 		select {
@@ -61,7 +63,8 @@ func (n *Node) measureLatencies(ctx context.Context) {
 	var leader, slowLeader string
 	delays := make(map[string]time.Duration) // by member ID: exponentially decaying sum of the durations of slow RPCs
 	for deadline := time.Now().Add(n.timing.WatchFor); time.Now().Before(deadline); {
-		ownLastIndex := n.raft().LastIndex() // read before asking the peers, so that two nodes cannot both conclude that they have the longest log
+		// Read this before asking the peers for their last index, so that two nodes cannot both conclude that they have the longest log.
+		ownLastIndex := n.raft().LastIndex()
 		callCtx, cancel := context.WithTimeout(ctx, n.timing.Call)
 		responses := n.askMembers(callCtx, kindSlowLeader, []byte(slowLeader))
 		cancel()
@@ -125,7 +128,8 @@ func (n *Node) formsMajorityWith(include func(id string) bool) bool {
 	return slices.Contains(voters, self) && count > len(voters)/2
 }
 
-// handleSlowLeader responds to a member's latency check. If that member reports a slow leader, this node starts measuring latencies too.
+// handleSlowLeader responds to a member's latency check. reportedLeader is the leader's ID if that member finds the leader slow, and this node then
+// starts measuring latencies too. The response has this node's last log index (8 bytes), followed by the leader's ID if this node also finds it slow.
 func (s *server) handleSlowLeader(reportedLeader []byte, reply rpc.Reply) {
 	r, l := s.node.raft(), &s.node.leaderLink
 	if r == nil {

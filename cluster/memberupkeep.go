@@ -33,14 +33,15 @@ func (n *Node) reconcileMembers(ctx context.Context, term uint64) {
 		}
 		attemptCtx, cancel := context.WithTimeout(ctx, n.overridable("memberTimeout", memberTimeout, memberTimeout/10))
 		if n.reconfiguration.wait(attemptCtx) == nil {
-			n.reconcileMembersOnce(attemptCtx, term, max(committed, n.lastAdmissionIndex))
+			n.reconcileMembersOnce(attemptCtx, term, max(committed, n.lastJoinIndex))
 		}
 		cancel()
 		<-n.memberChangeLock
 	}
 }
 
-// reconcileMembersOnce runs one pass of reconcileMembers. A responding non-voter counts as caught up once its log reaches the index committed.
+// reconcileMembersOnce runs one pass of reconcileMembers. It promotes a non-voter only if that member responds, and its log has reached the index in
+// the parameter committed.
 func (n *Node) reconcileMembersOnce(ctx context.Context, term, committed uint64) {
 	responding := n.responding(term)
 	for _, server := range n.servers() {
@@ -58,7 +59,8 @@ func (n *Node) reconcileMembersOnce(ctx context.Context, term, committed uint64)
 		case address != "" && address != member.Address && member.Incarnation != "":
 			member.Address = address
 			err = n.recordMember(ctx, id, member)
-		case server.Address == raftAddress(id, "") && member.Incarnation != "": // the Raft address lacks the data directory ID; AddNonvoter never demotes
+		// Add the missing data directory ID to the member's Raft address. For an existing voter, AddNonvoter changes only the address.
+		case server.Address == raftAddress(id, "") && member.Incarnation != "":
 			err = n.awaitReconfiguration(ctx, n.raft().AddNonvoter(server.ID, raftAddress(id, member.Incarnation), anyIndex, enqueueTimeout))
 		}
 		if err != nil && ctx.Err() == nil {
@@ -76,7 +78,7 @@ const persistMembersInterval = time.Second
 func (n *Node) persistMembers(ctx context.Context) {
 	stored, failing := datadir.ReadMembers(n.config.Dir), false
 	for {
-		if members := n.memberIncarnations(); n.isRecordedMember() && !maps.Equal(stored, members) {
+		if members := n.memberDataDirIDs(); n.isRecordedMember() && !maps.Equal(stored, members) {
 			done := n.watchdog.Watch("write " + datadir.MembersFile + " in " + n.config.Dir)
 			err := members.Write(n.config.Dir)
 			done()

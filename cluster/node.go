@@ -31,8 +31,8 @@ type Node struct {
 	machine   *fsm.Machine
 	transport *raftnet.Transport
 	stores    *raftstore.Stores
-	log       *raftstore.BackgroundLog // the same store as stores.Log; wraps disk, and can write entries in the background
-	disk      *timedLog                // wraps the underlying log store, and measures the latency of each write
+	log       *raftstore.BackgroundLog // the log store that Raft uses; it can write entries in the background
+	disk      *timedLog                // the layer below the field log; it measures the latency of each write
 	watchdog  *raftstore.Watchdog
 
 	leaders          *leaderview.Publisher // the leader that this node currently knows
@@ -56,9 +56,9 @@ type Node struct {
 	rejectedJoins        *quietlog.Refusals // rate-limited log of rejected join requests
 	reconfiguration      reconfiguration
 	joinAddressesStored  bool          // requestJoin has persisted Config.Join; used only during startup, so it needs no lock
-	joinAddressesDropped bool          // Config.Join lists addresses that this data directory did not join through, and they are ignored
-	lastAdmissionIndex   uint64        // the highest admissionIndex that this leader has sent to a joining node; guarded by memberChangeLock
-	admissionIndex       atomic.Uint64 // after a join, the log index that this node must reach before it may stand for election; otherwise 0
+	joinAddressesDropped bool          // loadJoinAddresses has removed addresses from Config.Join, because an earlier join used other ones
+	lastJoinIndex        uint64        // the highest joinIndex that this leader has sent to a joining node; guarded by memberChangeLock
+	joinIndex            atomic.Uint64 // after a join, the log index that this node must reach before it may stand for election; otherwise 0
 
 	transferring atomic.Bool // a leadership transfer is in progress
 
@@ -67,7 +67,7 @@ type Node struct {
 	appliedAtStart lineage.Point
 
 	directoryIDRejected atomic.Bool // set when a member rejects this node's data directory ID, so that watchMembership checks for a removal
-	recordRejectionOnce sync.Once   // makes recordRejectingMember record only the first member that rejects this node
+	clusterHintOnce     sync.Once   // makes saveClusterHintForRepair write its file at most once
 
 	// ctx is canceled when the node stops. tasks tracks the goroutines that exit with it.
 	ctx   context.Context
@@ -99,8 +99,8 @@ func (n *Node) History() *fsm.History { return n.machine.History() }
 
 // isRecordedMember reports whether this node's state machine lists this node, with its current data directory, as a member.
 func (n *Node) isRecordedMember() bool {
-	incarnation, recorded := n.machine.Incarnation(n.config.ID)
-	return recorded && incarnation == n.config.Incarnation // the node ID is not enough: old log entries may name a former member with that ID
+	dataDirID, recorded := n.machine.Incarnation(n.config.ID)
+	return recorded && dataDirID == n.config.Incarnation // the node ID is not enough: old log entries may name a former member with that ID
 }
 
 // servers returns the members in Raft's latest configuration, committed or not, or nil before Raft has started.
@@ -121,7 +121,7 @@ func (n *Node) isVoter(id string) bool {
 	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id && s.Suffrage == raft.Voter })
 }
 
-func (n *Node) memberIncarnations() datadir.Members {
+func (n *Node) memberDataDirIDs() datadir.Members {
 	known := make(datadir.Members)
 	for id, member := range n.machine.Members() {
 		if member.Incarnation != "" {

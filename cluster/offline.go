@@ -40,7 +40,7 @@ func Restore(dir, id string, initial map[string]string, state *fsm.State, revisi
 	if err := checkIsBootstrapMember(id, initial); err != nil {
 		return err
 	}
-	return datadir.Restore(dir, recoveryOrigin{}.attachTo(state, revision), revision, manifest)
+	return datadir.Restore(dir, recoveryOrigin{}.storeIn(state, revision), revision, manifest)
 }
 
 func checkIsBootstrapMember(id string, initial map[string]string) error {
@@ -80,7 +80,7 @@ func BeginRepair(dir, id string, logger hclog.Logger) (*Repair, error) {
 // BelongsTo returns nil if the directory belongs to the cluster with the given members, and ErrOtherCluster or ErrNoCluster if not. At least one member must
 // have the incarnation (data directory ID) that the directory has on record for it. Node IDs alone prove nothing, because many clusters have a node "n1".
 func (r *Repair) BelongsTo(members []MemberStatus) error {
-	return r.repair.BelongsTo(incarnations(members))
+	return r.repair.BelongsTo(dataDirIDs(members))
 }
 
 // Empty moves the directory's contents to a new subdirectory, and returns its path ("" if there was nothing to move). The cluster must
@@ -89,11 +89,11 @@ func (r *Repair) BelongsTo(members []MemberStatus) error {
 // At its next start, the node joins through the addresses in the parameter join, and stays a non-voter if nonvoter is true. The member list is saved
 // in the directory, so that a later repair can still call BelongsTo.
 func (r *Repair) Empty(join []string, nonvoter bool, members []MemberStatus, now time.Time) (movedTo string, err error) {
-	return r.repair.Empty(join, nonvoter, incarnations(members), now)
+	return r.repair.Empty(join, nonvoter, dataDirIDs(members), now)
 }
 
-// incarnations maps each member's node ID to the random ID of its data directory, or to "" if the member has not joined yet.
-func incarnations(members []MemberStatus) datadir.Members {
+// dataDirIDs maps each member's node ID to the random ID of its data directory, or to "" if the member has not joined yet.
+func dataDirIDs(members []MemberStatus) datadir.Members {
 	known := make(datadir.Members)
 	for _, member := range members {
 		known[member.ID] = member.Incarnation

@@ -20,25 +20,27 @@ type prober struct {
 	node *Node
 
 	mu               sync.Mutex           // guards what follows
-	suspendingProbes map[string]query     // probes that revealed a rival cluster or a log conflict, and so stopped this node serving; keyed by sender ID
+	suspendingProbes map[string]query     // by sender ID: the incoming probes that made this node suspend serving
 	otherClusterSeen map[string]time.Time // maps a former member's address to the time when watchFormerAddresses last found another cluster there
 }
 
 const memberProbeInterval = time.Second
 
-// probeTimeout is how long a probe waits before it treats a host as down. This node may then bootstrap a cluster or act as the member that ran on that host, so
-// the timeout must be long enough for a host that is merely busy. It equals the peer port's handshake timeout.
+// probeTimeout is how long a probe waits before it treats a host as down. It must be long enough for a host that is merely busy, because this node may
+// then take over that host's role or bootstrap a new cluster. It equals the peer port's handshake timeout.
 const probeTimeout = 5 * time.Second
 
-// contactMembers periodically probes members and fetches the peer addresses that they know, until ctx is done. It contacts all members while this node has no
-// leader, is not ready, or is the leader and has an unresponsive member. At other times it contacts only the members that it has not probed yet or whose log
-// conflicts with its own. A round does not wait for the previous one, so that an unresponsive host delays no other call.
+// contactMembers periodically probes members and fetches the peer addresses that they know, until ctx is done.
+//
+// Normally it contacts only the members that it has not probed yet, or whose log conflicts with this node's. It contacts all members if something is
+// wrong: this node has no leader, is not ready, or is the leader and has an unresponsive member. A round does not wait for the previous one, so that
+// an unresponsive host delays nothing.
 func (p *prober) contactMembers(ctx context.Context) {
 	n := p.node
 	for {
 		contactAll := n.leaderless() || n.Ready() != nil || p.hasUnresponsiveMember()
 		for id := range n.addresses.known() {
-			needsProbe := n.inConfiguration(id) && (n.peers.LastContact(id).Incarnation != n.incarnationOf(id) || n.peers.DivergedFrom(id) != nil)
+			needsProbe := n.inConfiguration(id) && (n.peers.LastContact(id).Incarnation != n.dataDirIDOf(id) || n.peers.DivergedFrom(id) != nil)
 			if id != n.config.ID && (contactAll || needsProbe) {
 				n.tasks.Go(func() { p.contactMember(ctx, id) })
 			}
@@ -72,7 +74,7 @@ func (p *prober) hasUnresponsiveMember() bool {
 func (p *prober) contactMember(ctx context.Context, id string) {
 	n := p.node
 	var wg sync.WaitGroup
-	wg.Go(func() { p.probe(ctx, id, n.incarnationOf(id), n.addresses.resolve(id)) })
+	wg.Go(func() { p.probe(ctx, id, n.dataDirIDOf(id), n.addresses.resolve(id)) })
 	callCtx, cancel := context.WithTimeout(ctx, 2*memberProbeInterval)
 	defer cancel()
 	peerInfo, err := n.client.identity(callCtx, id)
@@ -85,8 +87,11 @@ func (p *prober) contactMember(ctx context.Context, id string) {
 	}
 }
 
-// verifyProcess rejects a caller if its log conflicts with this node's, or if it is a clone: another process with the same data directory ID runs at the known
-// address of member id. The caller's handshake may time out during the probe; the result then applies to its next connection.
+// verifyProcess checks an incoming connection that claims to be from the member with the given ID. It probes that member's known address. It rejects
+// the caller if another process responds there with the same data directory ID, because the caller then runs on a copy. It also rejects a caller whose
+// log conflicts with this node's.
+//
+// If the caller gives up during the probe, the result is kept for its next connection.
 func (p *prober) verifyProcess(id string, caller peerport.Introduction) error {
 	n, ctx := p.node, p.node.ctx
 	if caller.Process != "" && n.raft() != nil && n.peers.LastContact(id).Process != caller.Process {
@@ -104,13 +109,13 @@ func (p *prober) verifyProcess(id string, caller peerport.Introduction) error {
 	return n.peers.DivergedFrom(id)
 }
 
-// probe looks for the node that has the given id and incarnation (data directory ID) at the addresses, and compares that node's committed log with the local
+// probe looks for the node that has the given node ID and data directory ID at the addresses, and compares that node's committed log with the local
 // one. It returns that node's response and address. The address is empty if the node was not found.
-func (p *prober) probe(ctx context.Context, id, incarnation string, addresses []string) (response, string) {
+func (p *prober) probe(ctx context.Context, id, dataDirID string, addresses []string) (response, string) {
 	n := p.node
 	req := n.newQuery(purposeProbe)
-	req.Peer, req.Directory = id, incarnation
-	resp, address := p.locate(ctx, id, incarnation, addresses, req)
+	req.Peer, req.PeerDataDirID = id, dataDirID
+	resp, address := p.locate(ctx, id, dataDirID, addresses, req)
 	if address == "" {
 		if n.inConfiguration(id) {
 			// Another node may have responded at addresses[0], the member's most likely address. Stop serving if that node's cluster has replaced ours.
@@ -118,34 +123,34 @@ func (p *prober) probe(ctx context.Context, id, incarnation string, addresses []
 			n.peers.stopIfReplacedBy(resp)
 		}
 		// If the member's certificate is revoked, its response cannot be trusted. Ask it to probe this node and compare the logs itself.
-		if untrusted := resp.untrusted; untrusted != nil && untrusted.Incarnation == incarnation {
+		if untrusted := resp.untrusted; untrusted != nil && untrusted.Incarnation == dataDirID {
 			req.purposeFlags = purposeReportConflict.flags()
-			p.locate(ctx, id, incarnation, addresses[:1], req)
+			p.locate(ctx, id, dataDirID, addresses[:1], req)
 		}
 		return response{}, ""
 	}
-	if incarnation == n.incarnationOf(id) {
+	if dataDirID == n.dataDirIDOf(id) {
 		n.addresses.setAdvertised(id, resp.Address)
 	}
-	n.peers.Meet(id, trust.Contact{Incarnation: incarnation, Process: resp.Process, Committed: resp.Committed, LogEnd: resp.LogEnd, At: time.Now()})
+	n.peers.Meet(id, trust.Contact{Incarnation: dataDirID, Process: resp.Process, Committed: resp.Committed, LogEnd: resp.LogEnd, At: time.Now()})
 	if n.peers.compareCommittedLogs(resp) {
 		req.purposeFlags = purposeReportConflict.flags()
-		p.locate(ctx, id, incarnation, []string{address}, req)
+		p.locate(ctx, id, dataDirID, []string{address}, req)
 	}
 	return resp, address
 }
 
-// locate sends req to the addresses, and returns the response and address of the node that has the given id and incarnation. If there is no such node, the
-// address is empty, and the response is the one from addresses[0], if any. It shows the caller which node runs there now.
-func (p *prober) locate(ctx context.Context, id, incarnation string, addresses []string, req query) (response, string) {
+// locate sends req to the addresses, and returns the response and address of the node that has the given node ID and data directory ID. If it
+// finds no such node, it returns an empty address and the response from addresses[0], so that the caller can see which node runs there instead.
+func (p *prober) locate(ctx context.Context, id, dataDirID string, addresses []string, req query) (response, string) {
 	var fallback response
-	if incarnation == "" {
+	if dataDirID == "" {
 		return fallback, ""
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for address, resp := range p.askAll(ctx, addresses, req) {
-		if resp.ID == id && resp.Incarnation == incarnation {
+		if resp.ID == id && resp.Incarnation == dataDirID {
 			return resp, address
 		}
 		if address == addresses[0] {
@@ -186,7 +191,7 @@ func (p *prober) askAll(ctx context.Context, addresses []string, req query) iter
 	}
 }
 
-// handleProbe acts on an incoming probe in two cases. If the sender belongs to another cluster and lists this node as a member, handleClaim decides whether
+// handleProbe acts on an incoming probe in two cases. If the sender belongs to another cluster and lists this node as a member, handleRivalCluster decides whether
 // this node must stop. If the sender reports a log conflict, this node verifies the report by probing the sender.
 func (p *prober) handleProbe(ctx context.Context, req query) {
 	n := p.node
@@ -194,7 +199,7 @@ func (p *prober) handleProbe(ctx context.Context, req query) {
 	case req.Peer != n.config.ID:
 		return
 	case n.peers.isInOtherCluster(req.ID, caller):
-		n.peers.handleClaim(req.ID, caller)
+		n.peers.handleRivalCluster(req.ID, caller)
 	case req.purpose() == purposeReportConflict && n.raft() != nil:
 		p.probeSender(ctx, req)
 	default:
@@ -207,16 +212,18 @@ func (p *prober) handleProbe(ctx context.Context, req query) {
 	}
 }
 
-// probeSender probes the sender of req, which need not be a known member. If req made this node suspend serving, contactMembers keeps calling probeSender to
-// renew the suspension, which expires after some seconds. This node cannot rely on further probes from the sender: the sender's cluster stops probing once it
-// has removed this node, but keeps serving clients.
+// probeSender probes the sender of req, which need not be a known member, and suspends serving if the sender belongs to a rival cluster or has a
+// conflicting log.
+//
+// A suspension expires after some seconds, so contactMembers calls probeSender repeatedly to renew it. Waiting for the sender's next probe would not
+// work: its cluster may remove this node and stop probing, but go on serving clients.
 func (p *prober) probeSender(ctx context.Context, req query) {
 	n := p.node
 	addresses := distinct(append(n.addresses.resolve(req.ID), req.Address)...)
 	switch resp, address := p.locate(ctx, req.ID, req.Incarnation, addresses, n.newQuery(purposeProbe)); {
 	case address == "":
 	case n.peers.isInOtherCluster(req.ID, req.introduction()):
-		n.peers.handleClaim(req.ID, req.introduction())
+		n.peers.handleRivalCluster(req.ID, req.introduction())
 	default:
 		n.peers.compareCommittedLogs(resp)
 	}

@@ -31,18 +31,18 @@ const (
 	purposeReportConflict                      // to report a log conflict, which the receiver should verify with a probe of its own
 )
 
-// purposeFlags encodes a queryPurpose on the wire. If no flag is set, the query is a join. Versions up to v0.3.1 ignore the flags Probe and CallBack. Versions
-// up to v0.3.0 also ignore the flag Unbound.
+// purposeFlags encodes a queryPurpose on the wire. If no flag is set, the query is a join. Versions up to v0.3.1 ignore the flags Probe and CallBack.
+// Versions up to v0.3.0 also ignore the flag DryRun.
 type purposeFlags struct {
-	Only     bool `json:"only,omitempty"`     // the query is only a membership check or a probe, not a join
-	Unbound  bool `json:"unbound,omitempty"`  // the query is a dry run of a join, because the sender has not persisted its join addresses yet
+	NoJoin   bool `json:"only,omitempty"`     // the query is only a membership check or a probe, not a join
+	DryRun   bool `json:"unbound,omitempty"`  // the query is a dry run of a join, because the sender has not persisted its join addresses yet
 	Probe    bool `json:"probe,omitempty"`    // the receiver should describe itself
 	CallBack bool `json:"callBack,omitempty"` // the receiver should probe the sender in return; valid only if the flag Probe is set
 }
 
 func (p queryPurpose) flags() purposeFlags {
 	isProbe := p == purposeProbe || p == purposeReportConflict
-	return purposeFlags{Only: isProbe || p == purposeCheckMembership, Unbound: p == purposeCheckJoin, Probe: isProbe, CallBack: p == purposeReportConflict}
+	return purposeFlags{NoJoin: isProbe || p == purposeCheckMembership, DryRun: p == purposeCheckJoin, Probe: isProbe, CallBack: p == purposeReportConflict}
 }
 
 func (f purposeFlags) purpose() queryPurpose {
@@ -51,9 +51,9 @@ func (f purposeFlags) purpose() queryPurpose {
 		return purposeReportConflict
 	case f.Probe:
 		return purposeProbe
-	case f.Only:
+	case f.NoJoin:
 		return purposeCheckMembership
-	case f.Unbound:
+	case f.DryRun:
 		return purposeCheckJoin
 	}
 	return purposeJoin
@@ -74,64 +74,66 @@ type query struct {
 	purposeFlags
 
 	// Versions up to v0.3.1 ignore the fields below.
-	Cluster   string        `json:"cluster,omitempty"`
-	Committed lineage.Point `json:"committed,omitzero"`  // the last entry that the sender knows to be committed
-	Peer      string        `json:"peer,omitempty"`      // in a probe: the ID that the sender expects the receiver to have
-	Directory string        `json:"directory,omitempty"` // in a probe: the data directory ID that the sender expects the receiver to have
-	Led       bool          `json:"led,omitempty"`       // the sender has a leader, and its cluster has not been replaced; v0.4.0 and earlier omit it
+	Cluster       string        `json:"cluster,omitempty"`
+	Committed     lineage.Point `json:"committed,omitzero"`  // the last entry that the sender knows to be committed
+	Peer          string        `json:"peer,omitempty"`      // in a probe: the ID that the sender expects the receiver to have
+	PeerDataDirID string        `json:"directory,omitempty"` // in a probe: the data directory ID that the sender expects the receiver to have
+	HasLeader     bool          `json:"led,omitempty"`       // the sender has a leader, and its cluster has not been replaced; v0.4.0 and earlier omit it
 }
 
 func (q query) introduction() peerport.Introduction {
-	return peerport.Introduction{Cluster: q.Cluster, Incarnation: q.Incarnation, Expects: q.Directory}
+	return peerport.Introduction{Cluster: q.Cluster, Incarnation: q.Incarnation, Expects: q.PeerDataDirID}
 }
 
 type response struct {
 	ID          string            `json:"id"`                    // the responder's node ID
 	Incarnation string            `json:"incarnation,omitempty"` // the ID of the responder's data directory
-	Revision    uint64            `json:"revision,omitempty"`    // the responder's revision; shows how current it is if it sends no Committed (up to v0.3.1)
+	Revision    uint64            `json:"revision,omitempty"`    // the responder's current revision
 	Addresses   map[string]string `json:"addresses,omitempty"`   // after a successful join: the members' peer addresses
-	Admission   uint64            `json:"admission,omitempty"`   // log index that a joining nonvoter must reach before it may campaign; added after v0.3.0
+	JoinIndex   uint64            `json:"admission,omitempty"`   // after a join: the log index that the new member must reach before it may start an election
 	Refusal     string            `json:"refusal,omitempty"`     // the error message, if the query was rejected
 	Code        string            `json:"code,omitempty"`        // the error's key in errorsByCode, if it has one
 
 	// The remaining fields describe the responder. Versions up to v0.3.1 do not send them.
-	Cluster   string           `json:"cluster,omitempty"`
-	Process   string           `json:"process,omitempty"` // random ID of the responder's process
-	Address   string           `json:"address,omitempty"`
-	Committed lineage.Point    `json:"committed,omitzero"` // the last entry that the responder knows to be committed
-	Relation  lineage.Relation `json:"relation,omitempty"` // whether the responder's committed log matches or conflicts with the sender's
-	Voters    []string         `json:"voters,omitempty"`   // the Raft addresses of the responder's voters; empty if it knows no leader
+	Cluster     string           `json:"cluster,omitempty"`
+	Process     string           `json:"process,omitempty"` // random ID of the responder's process
+	Address     string           `json:"address,omitempty"`
+	Committed   lineage.Point    `json:"committed,omitzero"` // the last entry that the responder knows to be committed
+	LogRelation lineage.Relation `json:"relation,omitempty"` // whether the responder's committed log matches or conflicts with the sender's
+	Voters      []string         `json:"voters,omitempty"`   // the Raft addresses of the responder's voters; empty if it knows no leader
 
 	// Versions up to v0.4.0 do not send the fields below.
-	LogEnd     lineage.Point `json:"logEnd,omitzero"`      // the last log entry, committed or not; if the field Reverted is set, the last applied entry
-	Since      uint64        `json:"since,omitempty"`      // the cluster's first revision, if a restore or recovery created it
-	Replaces   []string      `json:"replaces,omitempty"`   // IDs of the clusters that the restore or recovery replaced
-	Started    int64         `json:"started,omitempty"`    // start time of a restored or recovered single-node cluster, in Unix microseconds
-	ReplacedBy string        `json:"replacedBy,omitempty"` // ID of the cluster that has replaced the responder's, if any
-	Reverted   bool          `json:"reverted,omitempty"`   // the responder has lost log entries that it wrote as leader, as after a VM snapshot revert
-	Suspends   bool          `json:"suspends,omitempty"`   // the responder bootstrapped alone, and will stop serving as soon as another cluster contacts it as one of its members
-	Revoked    string        `json:"revoked,omitempty"`    // why the responder considers the sender's certificate revoked; empty if it does not
+	LogEnd        lineage.Point `json:"logEnd,omitzero"`      // the last log entry, committed or not; if the field Reverted is set, the last applied entry
+	FirstRevision uint64        `json:"since,omitempty"`      // the cluster's first revision, if a restore or recovery created it
+	Replaces      []string      `json:"replaces,omitempty"`   // IDs of the clusters that the restore or recovery replaced
+	StartedAt     int64         `json:"started,omitempty"`    // start time of a restored or recovered single-node cluster, in Unix microseconds
+	ReplacedBy    string        `json:"replacedBy,omitempty"` // ID of the cluster that has replaced the responder's, if any
+	Reverted      bool          `json:"reverted,omitempty"`   // the responder has lost log entries that it wrote as leader, as after a VM snapshot revert
+	// SuspendsIfContacted is true if the responder bootstrapped an empty single-node cluster. It stops serving when another cluster contacts it and
+	// calls it a member.
+	SuspendsIfContacted bool   `json:"suspends,omitempty"`
+	RevocationReason    string `json:"revoked,omitempty"` // why the responder considers the sender's certificate revoked; empty if it does not
 
 	// If the responder's certificate is revoked, the field untrusted holds its response, and all other fields are empty, as if it had not responded.
 	untrusted *response
 }
 
 func (r response) generation() trust.Generation {
-	return trust.Generation{Cluster: r.Cluster, Since: r.Since, Replaces: r.Replaces, Started: r.Started}
+	return trust.Generation{Cluster: r.Cluster, Since: r.FirstRevision, Replaces: r.Replaces, Started: r.StartedAt}
 }
 
 // hasLeader reports whether the responder knows a leader, and its cluster has not been replaced.
 func (r response) hasLeader() bool { return len(r.Voters) > 0 && r.ReplacedBy == "" }
 
 func (r response) revocationErr() error {
-	return fmt.Errorf("%s rejects this node: %s", r.ID, r.Revoked)
+	return fmt.Errorf("%s rejects this node: %s", r.ID, r.RevocationReason)
 }
 
 func (n *Node) newQuery(purpose queryPurpose) query {
 	return query{
 		Version: helloVersion, ID: n.config.ID, Incarnation: n.config.Incarnation, Address: n.config.Advertise, purposeFlags: purpose.flags(),
 		Level: fsm.LevelNewest, Nonvoter: n.config.JoinAsNonvoter, Cluster: n.peers.clusterID(), Committed: n.fullCommittedLog().Tip(),
-		Led: !n.leaderless() && n.peers.Replaced() == nil,
+		HasLeader: !n.leaderless() && n.peers.Replaced() == nil,
 	}
 }
 
@@ -140,7 +142,7 @@ func (n *Node) sendQuery(ctx context.Context, address string, req query) (respon
 	ctx, cancel := context.WithTimeout(ctx, n.overridable("joinTimeout", queryTimeout, queryTimeout/10))
 	defer cancel()
 	resp, err := req.send(ctx, n.config.JoinDial, n.config.checkNotRevoked, address)
-	if resp.Revoked != "" {
+	if resp.RevocationReason != "" {
 		n.peers.Obstacle.Set(resp.revocationErr())
 	}
 	return resp, err
@@ -170,7 +172,9 @@ func (q query) send(ctx context.Context, dial func(context.Context, string) (net
 		return response{untrusted: new(resp)}, err
 	}
 	if resp.Process == "" && strings.Contains(resp.Refusal, "not applied") {
-		resp.Code = "" // versions up to v0.3.1, which send no Process field, set an error code even if they only failed to reach the leader, so ignore it
+		// Versions up to v0.3.1 (which send no Process) set an error code even if they merely failed to reach the leader. That is not a real
+		// rejection, so drop the code.
+		resp.Code = ""
 	}
 	if resp.Refusal != "" {
 		return resp, rejectionError{resp.ID + " says: " + resp.Refusal, errorsByCode[resp.Code]}
@@ -240,15 +244,15 @@ func (n *Node) serveQuery(ctx context.Context, conn net.Conn) error {
 		}
 	}
 	if revokedErr != nil {
-		resp.Revoked = revokedErr.Error()
+		resp.RevocationReason = revokedErr.Error()
 	}
 	resp.ID, resp.Incarnation, resp.Revision = n.config.ID, n.config.Incarnation, n.State().Revision()
 	resp.Cluster, resp.Process, resp.Address, resp.Voters = n.peers.clusterID(), n.peers.processID, n.config.Advertise, n.votersIfLeaderKnown()
 	history := n.fullCommittedLog()
-	resp.Committed, resp.Relation = history.Tip(), history.Compare(req.Committed)
+	resp.Committed, resp.LogRelation = history.Tip(), history.Compare(req.Committed)
 	ownGeneration := n.peers.generation()
-	resp.Since, resp.Replaces, resp.Started = ownGeneration.Since, ownGeneration.Replaces, ownGeneration.Started
-	resp.ReplacedBy, resp.Suspends = n.peers.Record().ReplacedBy, n.peers.bootstrapFacts().Reaction() == trust.Suspend
+	resp.FirstRevision, resp.Replaces, resp.StartedAt = ownGeneration.Since, ownGeneration.Replaces, ownGeneration.Started
+	resp.ReplacedBy, resp.SuspendsIfContacted = n.peers.Record().ReplacedBy, n.peers.bootstrapFacts().Reaction() == trust.Suspend
 	resp.LogEnd, resp.Reverted = n.peers.reportedLogEnd()
 	return rpc.WriteHello(conn, encodeJSON(resp))
 }
@@ -268,7 +272,7 @@ func (n *Node) handleQuery(ctx context.Context, conn net.Conn, req query, revoke
 	case revokedErr != nil && purpose != purposeCheckMembership: // a revoked node's probe gets a response, but has no effect
 		return response{}, nil
 	case purpose == purposeProbe, purpose == purposeReportConflict:
-		n.peers.recordClaimFromProbe(req)
+		n.peers.blockStartIfSenderHasLeader(req)
 		n.prober.handleProbe(ctx, req)
 		return response{}, nil
 	case n.peers.isInOtherCluster(req.ID, req.introduction()):
@@ -291,5 +295,5 @@ func (n *Node) handleQuery(ctx context.Context, conn net.Conn, req query, revoke
 		Op: memberJoin, ID: req.ID, Address: req.Address, Incarnation: req.Incarnation,
 		Level: req.Level, Nonvoter: req.Nonvoter,
 	})
-	return response{Addresses: resp.Addresses, Admission: resp.Admission}, err
+	return response{Addresses: resp.Addresses, JoinIndex: resp.JoinIndex}, err
 }

@@ -185,7 +185,7 @@ func (g *coalescer) join(callback func(index uint64, err error)) *sharedRun {
 	return joined
 }
 
-// startNext starts the next run if the limit allows. The caller holds the lock.
+// startNext starts the pending run, unless g.limit runs are already in progress. The caller holds the lock.
 func (g *coalescer) startNext() {
 	if g.next == nil || g.running >= g.limit {
 		return

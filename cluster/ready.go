@@ -19,14 +19,14 @@ type readiness struct {
 	logger hclog.Logger
 	wake   chan struct{} // capacity 1: triggers the next readiness check (a read barrier) at once
 
-	mu          sync.Mutex    // guards what follows
-	lastSuccess time.Time     // when a read barrier last succeeded
-	readyUntil  time.Time     // when readiness expires, unless another read barrier succeeds
-	reason      error         // why the last read barrier failed, nil if it succeeded
-	slowDiskErr error         // set while a slow disk keeps this node unready
-	serving     chan struct{} // closed to terminate all watches; replaced by a new channel once the node recovers
-	servingOpen bool          // the serving channel has not been closed
-	stopped     bool
+	mu             sync.Mutex    // guards what follows
+	lastSuccess    time.Time     // when a read barrier last succeeded
+	readyUntil     time.Time     // when readiness expires, unless another read barrier succeeds
+	reason         error         // why the last read barrier failed, nil if it succeeded
+	slowDiskErr    error         // set while a slow disk keeps this node unready
+	serving        chan struct{} // closed to terminate all watches; replaced by a new channel once the node recovers
+	watchesAllowed bool          // the serving channel has not been closed
+	stopped        bool
 }
 
 func newReadiness(timing Timing, logger hclog.Logger) *readiness {
@@ -49,7 +49,7 @@ func (n *Node) Ready() error {
 		return ErrClosed
 	case r.slowDiskErr != nil:
 		return fmt.Errorf("not ready: %w", r.slowDiskErr)
-	case !r.servingOpen || !time.Now().Before(r.readyUntil):
+	case !r.watchesAllowed || !time.Now().Before(r.readyUntil):
 		return fmt.Errorf("not ready: %w", cmp.Or(r.reason, errNoContact))
 	}
 	return nil
@@ -107,8 +107,8 @@ func (r *readiness) recordSuccess() {
 	}
 	r.lastSuccess, r.reason = time.Now(), nil
 	r.readyUntil = r.lastSuccess.Add(r.timing.ReadyEvery + r.timing.ReadyFor)
-	if !r.servingOpen {
-		r.servingOpen, r.serving = true, make(chan struct{})
+	if !r.watchesAllowed {
+		r.watchesAllowed, r.serving = true, make(chan struct{})
 	}
 }
 
@@ -158,8 +158,8 @@ func (r *readiness) stop() {
 
 // closeWatches closes the channel that Serving returns, which terminates all watches. The caller holds the lock.
 func (r *readiness) closeWatches() {
-	if r.servingOpen {
-		r.servingOpen = false
+	if r.watchesAllowed {
+		r.watchesAllowed = false
 		close(r.serving)
 	}
 }

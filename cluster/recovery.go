@@ -35,9 +35,9 @@ type Recovery struct {
 	// Abandon makes Rejoin discard a restored or recovered cluster, and return the node to the old cluster. If the old cluster still lists
 	// the node as a member, the caller must remove that member before the node can join.
 	Abandon bool
-	// Members optionally identifies the old cluster by its members. If the field Abandon is set, one of them must report that its cluster has a quorum.
+	// Members, if set, is the member list of the old cluster. With Abandon, Rejoin uses it to check that the cluster it finds is the intended one.
 	Members []MemberStatus
-	// Check makes Rejoin a dry run. If the node is running, the dry run takes peer addresses only from Node, not from the data directory.
+	// Check makes Rejoin a dry run, which changes nothing and also works while the node is running.
 	Check bool
 }
 
@@ -59,9 +59,9 @@ func (r Recovery) FromData(ctx context.Context, dir string, manifest backup.Mani
 		return RecoveryResult{}, err
 	}
 	o := recoveryOrigin{Replaces: trust.Ancestry(generationIn(data))}
-	if r.checksOldMembersAtStart() {
-		o.Alone, o.LogEnd, o.Place, o.Others = true, data.LogEnd, formerAddressIn(data, r.Node.ID), otherAddresses(r.Node, data)
-		o.Others = slices.DeleteFunc(distinct(append(o.Others, o.Place)...), func(address string) bool { return address == r.Node.Initial[r.Node.ID] })
+	if r.mustProbeOldClusterAtStart() {
+		o.SingleNode, o.LogEnd, o.OldAddress, o.OldPeers = true, data.LogEnd, formerAddressIn(data, r.Node.ID), otherAddresses(r.Node, data)
+		o.OldPeers = slices.DeleteFunc(distinct(append(o.OldPeers, o.OldAddress)...), func(address string) bool { return address == r.Node.Initial[r.Node.ID] })
 	}
 	return r.prepareNewDirectory(ctx, data.State, o, manifest)
 }
@@ -75,16 +75,16 @@ func (r Recovery) salvage(dir string) (datadir.Contents, error) {
 	return data, err
 }
 
-// checksOldMembersAtStart reports whether a node recovered into an empty directory must verify at its first start that the old cluster is not serving.
-func (r Recovery) checksOldMembersAtStart() bool { return len(r.Node.Initial) == 1 && !r.Force }
+// mustProbeOldClusterAtStart reports whether a node recovered into an empty directory must verify at its first start that the old cluster is not serving.
+func (r Recovery) mustProbeOldClusterAtStart() bool { return len(r.Node.Initial) == 1 && !r.Force }
 
-// FromBackup prepares a new cluster from a backup. If r.InPlace or r.Node.Join is set, the new cluster records which cluster it replaces, and the
-// old nodes stop serving when they contact it. Otherwise they keep running. Errors that r.Force can override wrap ErrRefused.
+// FromBackup prepares a new cluster from a backup. If r.InPlace or r.Node.Join is set, the new cluster replaces the old one: the old nodes stop
+// serving when they contact it. If neither is set, the two clusters are independent. Errors that r.Force can override wrap ErrRefused.
 func (r Recovery) FromBackup(ctx context.Context, state *fsm.State, manifest backup.Manifest) (RecoveryResult, error) {
 	if !r.InPlace {
 		var o recoveryOrigin
-		if len(r.Node.Join) > 0 && r.checksOldMembersAtStart() {
-			o = recoveryOrigin{Alone: true, Others: distinct(r.Node.Join...), Replaces: distinct(strings.Split(manifest.Ancestry, ",")...)}
+		if len(r.Node.Join) > 0 && r.mustProbeOldClusterAtStart() {
+			o = recoveryOrigin{SingleNode: true, OldPeers: distinct(r.Node.Join...), Replaces: distinct(strings.Split(manifest.Ancestry, ",")...)}
 			if manifest.Ancestry == "" { // backups from v0.4.0 and earlier have no Ancestry, so the replaced cluster's ID is uncertain
 				o.Replaces = distinct(manifest.Cluster, trust.Unidentified)
 			}
@@ -102,16 +102,16 @@ func (r Recovery) prepareNewDirectory(ctx context.Context, state *fsm.State, o r
 	if err := cmp.Or(checkIsBootstrapMember(r.Node.ID, r.Node.Initial), err); err != nil {
 		return result, err
 	}
-	if o.Clock = r.RevisionBump == 0; o.Alone {
-		o.Prepared = time.Now().UTC()
+	if o.RevisionFromClock = r.RevisionBump == 0; o.SingleNode {
+		o.PreparedAt = time.Now().UTC()
 	}
-	if err := checkNothingRuns(ctx, r.Node, o.Others); err != nil {
+	if err := checkNothingRuns(ctx, r.Node, o.OldPeers); err != nil {
 		return result, err
 	}
 	if slices.Equal(o.Replaces, []string{trust.Unidentified}) {
 		result.Notes = append(result.Notes, unknownClusterWarning)
 	}
-	return result, datadir.Restore(r.Node.Dir, o.attachTo(state, result.Revision), result.Revision, manifest)
+	return result, datadir.Restore(r.Node.Dir, o.storeIn(state, result.Revision), result.Revision, manifest)
 }
 
 const unknownClusterWarning = "neither the backup nor the data directory identifies the old cluster, so the old nodes will not stop by themselves. Do not start an old node until you have run `leasehold repair` on it"
@@ -135,13 +135,13 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 		return result, cmp.Or(dir.Unreadable, fmt.Errorf("%s contains no data: check that its volume is mounted, or recover from another surviving node or from a backup", r.Node.Dir))
 	}
 	lastRecovery, formerAddress := originOf(dir.State), cmp.Or(formerAddressIn(dir.Contents, r.Node.ID), formerAddressIn(source, r.Node.ID))
-	survey, err := surveyMembers(ctx, node, dir.Contents, formerAddress, dir.Addresses[r.Node.ID], lastRecovery.First, lastRecovery.Original)
+	survey, err := surveyMembers(ctx, node, dir.Contents, formerAddress, dir.Addresses[r.Node.ID], lastRecovery.StartAddress, lastRecovery.CopiedFrom)
 	if err != nil {
 		return result, err
 	}
 	now, safetyErr, notes := time.Now(), survey.checkNoClusterServes(), survey.failures
-	o := recoveryOrigin{Prepared: now.UTC(), Others: survey.addresses, Alone: true, Clock: r.RevisionBump == 0}
-	o.Blind, o.Place = dir.Prepared && lastRecovery.Blind, formerAddress
+	o := recoveryOrigin{PreparedAt: now.UTC(), OldPeers: survey.addresses, SingleNode: true, RevisionFromClock: r.RevisionBump == 0}
+	o.OldPeersIncomplete, o.OldAddress = dir.Prepared && lastRecovery.OldPeersIncomplete, formerAddress
 	replacedClusters, highestRevision := []trust.Generation{generationIn(dir.Contents)}, uint64(0)
 	if dir.State != nil {
 		highestRevision = dir.State.Revision()
@@ -164,16 +164,17 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 		backupAncestry := cmp.Or(manifest.Ancestry, manifest.Cluster)
 		directoryAncestry := distinct(append(trust.Ancestry(replacedClusters...), replacedClusters[0].BackupID)...)
 		directoryAncestry = slices.DeleteFunc(directoryAncestry, func(id string) bool { return id == trust.Unidentified })
-		// Set o.Blind if the directory belongs neither to the backup's cluster nor to one related to it by a restore or recovery. The directory's
-		// member list then says nothing about where the backup's cluster may still be running.
-		o.Blind = o.Blind || !slices.ContainsFunc(strings.Split(backupAncestry, ","), func(id string) bool { return slices.Contains(directoryAncestry, id) })
-		clusterIDKnown = manifest.Ancestry != "" || !o.Blind && dir.Cluster != ""
+		// If the directory is unrelated to the backup's cluster, its member list does not say where that cluster may still be running.
+		o.OldPeersIncomplete = o.OldPeersIncomplete || !slices.ContainsFunc(strings.Split(backupAncestry, ","), func(id string) bool { return slices.Contains(directoryAncestry, id) })
+		clusterIDKnown = manifest.Ancestry != "" || !o.OldPeersIncomplete && dir.Cluster != ""
 		if backupAncestry == "" && dir.Cluster == "" {
 			notes = append(notes, unknownClusterWarning)
 		}
 		replacedClusters = append(replacedClusters, trust.Generation{Replaces: strings.Split(backupAncestry, ",")})
 	}
-	if !clusterIDKnown { // record a placeholder for the old cluster's ID, so that two separately restored nodes still see that they replace the same cluster
+	// The old cluster's ID is unknown, so record a placeholder. Two nodes that are restored separately then still detect that they replace the same
+	// cluster.
+	if !clusterIDKnown {
 		replacedClusters = append(replacedClusters, trust.Generation{Replaces: []string{trust.Unidentified}})
 	}
 	if safetyErr != nil && !r.Force {
@@ -183,43 +184,46 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 	}
 	o.Replaces = trust.Ancestry(replacedClusters...)
 	for _, other := range survey.responses {
-		// Record each responder's cluster as replaced, so that its nodes stop when they find the new cluster. Skip a cluster that an old member
-		// bootstrapped alone after losing its data: that node never looks for peers, so probeFormerMembers contacts it and makes it stop serving.
-		if highestRevision = max(highestRevision, other.Revision); !o.looksLikeWipedMember(other.response, o.Place) {
+		// Record each responder's cluster as replaced, so that its nodes stop when they contact the new cluster. Skip the empty single-node cluster of
+		// a wiped member, which never contacts anyone. probeFormerMembers makes such a node stop serving.
+		if highestRevision = max(highestRevision, other.Revision); !o.looksLikeWipedMember(other.response, o.OldAddress) {
 			replacedClusters = append(replacedClusters, trust.Generation{Replaces: []string{other.Cluster}})
 		}
 	}
 	if r.Force && dir.Claimant != "" {
 		notes = append(notes, "safety check ignored because of --force: node "+dir.Claimant+" belongs to another cluster. When this node last started, it detected that cluster and refused to create a competing one. Both clusters may now serve the same Leases. If this recovery is not a test, stop the other cluster's nodes")
 	}
-	needsForce := safetyErr != nil || o.Blind || dir.Claimant != "" || dir.Prepared && lastRecovery.Forced
-	o.Replaces, o.Forced = trust.Ancestry(replacedClusters...), r.Force && needsForce
-	if o.Original = survey.findOriginalNode(o.Replaces); o.Original != "" {
-		notes = append(notes, "the data directory is a copy of the node that serves at "+o.Original+". If you start this node at an address that no member has used, it runs as a drill: the recovery is only a test, and does not replace the original cluster")
+	forceWasNeeded := safetyErr != nil || o.OldPeersIncomplete || dir.Claimant != "" || dir.Prepared && lastRecovery.Forced
+	o.Replaces, o.Forced = trust.Ancestry(replacedClusters...), r.Force && forceWasNeeded
+	if o.CopiedFrom = survey.findOriginalNode(o.Replaces); o.CopiedFrom != "" {
+		notes = append(notes, "the data directory is a copy of the node that serves at "+o.CopiedFrom+". If you start this node at an address that no member has used, it runs as a drill: the recovery is only a test, and does not replace the original cluster")
 	}
 
 	if result, err = r.chooseRevision(state, highestRevision, manifest.Saved, now); err != nil {
 		return result, err
 	}
 	result.Notes = append(notes, result.Notes...)
-	if result.Kept, err = dir.Restore(o.attachTo(state, result.Revision), result.Revision, manifest, now); err != nil {
+	if result.Kept, err = dir.Restore(o.storeIn(state, result.Revision), result.Revision, manifest, now); err != nil {
 		return result, fmt.Errorf("%w; fix the cause and run the same command again", err)
 	}
 	return result, nil
 }
 
-// checkSourceLosesNoWrites returns each reason why recovering from the --from directory (source) could lose writes that exist in the node's
-// own directory (dir) or on other nodes. It also fails if the two directories may be from different clusters.
-// If dir holds an earlier recovery that never started (dir.Prepared), the caller must first set dir.Cluster and dir.LogEnd from the data that this
-// earlier recovery used. If that data was a backup, dir.LogEnd is zero.
+// checkSourceLosesNoWrites returns each reason why recovering from the --from directory (source) could lose writes that exist in the node's own
+// directory (dir) or on other nodes. It also fails if the two directories may be from different clusters.
+//
+// dir may hold an earlier recovery that never started. The caller must then set dir.Cluster and dir.LogEnd to describe the data that the earlier
+// recovery used. For a backup, dir.LogEnd is zero.
 func (r Recovery) checkSourceLosesNoWrites(source datadir.Contents, dir *datadir.Replacement, survey memberSurvey) error {
-	clusterIDUncertain := dir.Prepared && slices.Contains(originOf(dir.State).Replaces, trust.Unidentified) // if true, dir.Cluster may name an older cluster
+	// If the earlier recovery did not know which cluster it replaces, dir.Cluster may be the ID of an older cluster.
+	clusterIDUncertain := dir.Prepared && slices.Contains(originOf(dir.State).Replaces, trust.Unidentified)
 	sameCluster, dirIsEmpty := source.Cluster != "" && source.Cluster == dir.Cluster && !clusterIDUncertain, dir.State == nil && dir.Cluster == ""
 	if sameCluster {
 		source.ReplacedBy = cmp.Or(source.ReplacedBy, dir.ReplacedBy)
 		source.Reverted = source.Reverted || dir.Reverted && (dir.State == nil || source.LogEnd.Term <= dir.LogEnd.Term)
 	}
-	ownVoterID := "" // set only if this node, started with its own data, could still vote in the source's cluster
+	// ownVoterID is this node's ID if its own data is still good enough to vote in the source's cluster, and empty otherwise.
+	ownVoterID := ""
 	if sameCluster && dir.State != nil && !dir.Prepared && !dir.Reverted && datadir.NotDiffering(r.Node.Dir) == nil {
 		ownVoterID = r.Node.ID
 	}
@@ -247,9 +251,9 @@ func (r Recovery) sharesAddressWith(data datadir.Contents) bool {
 }
 
 const (
-	// fallbackBump is added to the old cluster's revision if the usual first revision, the Unix time in microseconds, would not be higher.
-	fallbackBump = 1_000_000_000
-	maxRevision  = 1 << 62
+	// fallbackRevisionBump is added to the old cluster's revision if the usual first revision, the Unix time in microseconds, would not be higher.
+	fallbackRevisionBump = 1_000_000_000
+	maxRevision          = 1 << 62
 	// maxClockSkew is how far a backup's timestamp may be ahead of the local clock without a warning.
 	maxClockSkew = time.Minute
 )
@@ -270,8 +274,8 @@ func (r Recovery) chooseRevision(state *fsm.State, highestRevision uint64, backu
 	case result.Revision <= highestRevision:
 		// The clock is too low, so add a fixed amount to the old revision. This is only a fallback: it puts the revision ahead of the clock,
 		// so a later restore that uses the clock could start at a lower revision.
-		result.Revision = highestRevision + fallbackBump
-		addNote("the old cluster's revision %d is ahead of this host's clock: check the clock. A new cluster normally uses the Unix time in microseconds as its first revision. That is too low here, so it will start at the old revision plus %d", highestRevision, fallbackBump)
+		result.Revision = highestRevision + fallbackRevisionBump
+		addNote("the old cluster's revision %d is ahead of this host's clock: check the clock. A new cluster normally uses the Unix time in microseconds as its first revision. That is too low here, so it will start at the old revision plus %d", highestRevision, fallbackRevisionBump)
 	case backupTime.Sub(now) > maxClockSkew:
 		addNote("the backup was saved at %s, which is in the future: check this host's clock before you start the node, or fencing tokens may decrease", backupTime.Format(time.RFC3339))
 	}
@@ -279,9 +283,10 @@ func (r Recovery) chooseRevision(state *fsm.State, highestRevision uint64, backu
 }
 
 // Rejoin moves a node's data aside, and prepares the node to join the restored or recovered cluster that has replaced its own. The directory may be
-// corrupt, and may be empty if dataLost is true. If no such cluster has a quorum and would accept the node, the error wraps ErrRefused.
-// The error also wraps ErrSound ("needs no repair") if the caller must not fall back to a Repair. That is the case if the node's cluster was
-// replaced, if the node's cluster is itself a replacement, or if r.Abandon is set and the node's cluster cannot be abandoned.
+// corrupt, and may be empty if dataLost is true.
+//
+// If no such cluster has a quorum and would accept the node, the error wraps ErrRefused, and the caller may try a Repair instead. If a Repair would be
+// wrong too, the error also wraps ErrSound. A Repair is wrong if the node's cluster was replaced or is itself a replacement, or if r.Abandon is set.
 func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (movedTo string, err error) {
 	if dataLost && !r.Check {
 		if err := durable.MkdirAll(r.Node.Dir, 0o700); err != nil {
@@ -308,14 +313,14 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (movedTo string, er
 		if joinTargets, err = survey.oldClusterNodes(r.Node.ID, dir); err != nil {
 			return "", rejectionError{err.Error(), errors.Join(ErrRefused, ErrSound)}
 		}
-		expected := incarnations(r.Members)
-		if len(expected) > 0 && len(joinTargets) > 0 && !slices.ContainsFunc(joinTargets, func(s surveyResponse) bool { return expected[s.ID] == s.Incarnation }) {
+		expectedDataDirIDs := dataDirIDs(r.Members)
+		if len(expectedDataDirIDs) > 0 && len(joinTargets) > 0 && !slices.ContainsFunc(joinTargets, func(s surveyResponse) bool { return expectedDataDirIDs[s.ID] == s.Incarnation }) {
 			reason := fmt.Sprintf("--kubeconfig is for another cluster. Use a kubeconfig for the old cluster (from before the recovery or restore). One node of the old cluster is %s at %s", joinTargets[0].ID, joinTargets[0].address)
 			return "", rejectionError{reason, errors.Join(ErrRefused, ErrSound)}
 		}
 	}
 	for _, other := range joinTargets {
-		if other.Revoked != "" {
+		if other.RevocationReason != "" {
 			err = other.revocationErr()
 			continue
 		}
@@ -344,16 +349,19 @@ func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (movedTo string, er
 	return dir.Rejoin(rejoin, time.Now())
 }
 
+// generationIn describes the restore or recovery, if any, that created the cluster whose data is in a data directory.
 func generationIn(data datadir.Contents) trust.Generation {
 	return generationOf(data.Cluster, data.State)
 }
 
-// formerAddressIn returns the peer address that data records for the given node. If data is from a recovered single-node cluster, it returns the address
-// from before that recovery. A recovery counts as real, not as a test, if the node starts at the returned address. Returning the current address
-// would therefore make a second test recovery on the same host look real.
+// formerAddressIn returns the peer address that the given node had in the old cluster, according to data. A recovery counts as real, and not as a
+// test, if the node starts at this address.
+//
+// If data is from a single-node cluster that was itself recovered, the result is the address from before that first recovery. Otherwise, repeating a
+// test recovery on the same host would make it look real.
 func formerAddressIn(data datadir.Contents, id string) string {
-	if lastRecovery := originOf(data.State); lastRecovery.Alone && len(data.Servers) <= 1 {
-		return lastRecovery.Place
+	if lastRecovery := originOf(data.State); lastRecovery.SingleNode && len(data.Servers) <= 1 {
+		return lastRecovery.OldAddress
 	} else if data.Cluster == "" {
 		return ""
 	}

@@ -36,7 +36,7 @@ func TestNoSequenceOfRestoresLowersTheRevision(t *testing.T) {
 		result, err := Recovery{}.chooseRevision(backup, 0, now, now)
 		require.NoError(t, err)
 		require.Empty(t, result.Notes)
-		prepared = append(prepared, stateAt(t, recoveryOrigin{Clock: true}.attachTo(backup, result.Revision), result.Revision))
+		prepared = append(prepared, stateAt(t, recoveryOrigin{RevisionFromClock: true}.storeIn(backup, result.Revision), result.Revision))
 
 		state, revision := initialState(prepared[random.IntN(len(prepared))], "", now)
 		require.Greater(t, revision, highest)
@@ -57,8 +57,8 @@ func TestTheFirstRevisionWithAWrongClockOrAnExplicitBump(t *testing.T) {
 		want          uint64
 		note          string
 	}{
-		"the old data is ahead":   {0, clock + 5, right, clock + 5 + fallbackBump, "check the clock"},
-		"the clock is past 2^53":  {0, clock, right.AddDate(300, 0, 0), clock + fallbackBump, "check the clock"},
+		"the old data is ahead":   {0, clock + 5, right, clock + 5 + fallbackRevisionBump, "check the clock"},
+		"the clock is past 2^53":  {0, clock, right.AddDate(300, 0, 0), clock + fallbackRevisionBump, "check the clock"},
 		"the backup is too young": {0, 0, right.Add(-time.Hour), clock - 3600e6, "in the future"},
 		"a bump":                  {7, 0, right, 2007, `^\[\]$`},
 		"a bump that is too low":  {7, clock, right, 2007, "tokens will decrease"},
@@ -77,7 +77,7 @@ func TestAStoredDrillRemainsOneUntilItTakesItsOriginalsAddress(t *testing.T) {
 	require.NoError(t, json.Unmarshal(stored, &o))
 	assert.True(t, o.isTestRecovery("clone3:7543", "clone1:7543"))
 	assert.False(t, o.isTestRecovery("host3:7543"))
-	o.First = "host3:7543"
+	o.StartAddress = "host3:7543"
 	assert.False(t, o.isTestRecovery("host4:7543"), "it has moved after taking that address")
 }
 
@@ -118,7 +118,7 @@ func TestANodeThatReportsALeaderOrASuccessorObjectsToARecovery(t *testing.T) {
 }
 
 func TestANodeGivesUpItsDataOnlyForOneOtherCluster(t *testing.T) {
-	restored := recoveryOrigin{Replaces: []string{"older"}}.attachTo(fsm.New(fsm.Options{}).State(), 5)
+	restored := recoveryOrigin{Replaces: []string{"older"}}.storeIn(fsm.New(fsm.Options{}).State(), 5)
 	dir := &datadir.Replacement{Contents: datadir.Contents{Cluster: "own", State: restored}}
 	for name, c := range map[string]struct {
 		clusters        []string
@@ -133,7 +133,7 @@ func TestANodeGivesUpItsDataOnlyForOneOtherCluster(t *testing.T) {
 	} {
 		survey := func(admits bool) (s memberSurvey) {
 			for _, id := range c.clusters {
-				s.responses = append(s.responses, surveyResponse{response: response{Cluster: id, Since: c.since}, hasQuorum: true, wouldAccept: admits})
+				s.responses = append(s.responses, surveyResponse{response: response{Cluster: id, FirstRevision: c.since}, hasQuorum: true, wouldAccept: admits})
 			}
 			return s
 		}

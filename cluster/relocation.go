@@ -10,9 +10,11 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 )
 
-// detectRelocation checks whether the node starts at a new address, and if so, whether its data directory was moved there or copied from a node that
-// still runs. If the node is a copy, or has moved together with other members, it drops the stored peer addresses, so that it cannot disturb a cluster
-// that still runs at those addresses. The decision is saved in the stable store.
+// detectRelocation runs at startup. If the node has a new address, it finds out whether the data directory was moved there, or was copied from a node
+// that still runs. It saves the result in the stable store.
+//
+// A copy must not disturb the original cluster, so it forgets the other members' stored addresses. So does a node that has moved together with other
+// members.
 func (a *addresses) detectRelocation(ctx context.Context, hasData bool) error {
 	n := a.node.Load()
 	start := placement.Start{ID: n.config.ID, Advertise: n.config.Advertise, HasData: hasData, Given: a.initial, Stored: a.stored}

@@ -67,11 +67,13 @@ func (n *Node) watchMembership(ctx context.Context) {
 // timeout is then infinite, and Raft would not notice a lost leader.
 func (n *Node) leaderless() bool {
 	current, _ := n.leaders.View()
-	return current.Leader == "" || n.admissionIndex.Load() != 0
+	return current.Leader == "" || n.joinIndex.Load() != 0
 }
 
-// askWhetherMember asks the other members whether this node still belongs to the cluster. It returns nil if so, and ErrNotMember or ErrWiped if a
-// quorum confirms that it does not. If no member can tell, it returns nil too, or errFormerClusterData if a member is starting from restored data.
+// askWhetherMember asks the other members whether this node still belongs to the cluster. It returns:
+//   - ErrNotMember or ErrWiped, if a quorum confirms that it does not;
+//   - errFormerClusterData, if no member can tell and one of them is starting a new cluster from restored data;
+//   - nil otherwise.
 func (n *Node) askWhetherMember(ctx context.Context) error {
 	if n.config.JoinDial == nil {
 		return nil
@@ -117,7 +119,7 @@ func (n *Node) trustsMembershipResponse(resp response, applied uint64) bool {
 	case resp.Process == "": // v0.3.1 and earlier send neither Process nor Committed, so compare revisions instead
 		return resp.Revision >= n.State().Revision()
 	}
-	return !n.peers.compareCommittedLogs(resp) && resp.Committed.Index >= max(applied, n.admissionIndex.Load())
+	return !n.peers.compareCommittedLogs(resp) && resp.Committed.Index >= max(applied, n.joinIndex.Load())
 }
 
 // checkMembership returns ErrNotMember or ErrWiped if the sender of req is no longer a member. It waits for a read barrier first, because a

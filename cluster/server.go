@@ -113,8 +113,8 @@ func (s *server) handleMember(payload []byte, reply rpc.Reply) {
 }
 
 // handleLeave drains this node's clients before the leader removes the node from the cluster.
-func (s *server) handleLeave(incarnation string, reply rpc.Reply) {
-	if incarnation != "" && incarnation != s.node.config.Incarnation { // a delayed call, meant for a former member with this ID
+func (s *server) handleLeave(dataDirID string, reply rpc.Reply) {
+	if dataDirID != "" && dataDirID != s.node.config.Incarnation { // a delayed call, meant for a former member with this ID
 		reply.Reject(trust.ErrOtherDirectory.Error())
 		return
 	}

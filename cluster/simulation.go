@@ -17,8 +17,8 @@ import (
 
 // Simulation has the hooks through which a simulator controls a node. Each field may be nil, and in production all are.
 type Simulation struct {
-	// Vary may override an internal constant, given its name and normal value. The result must be between least and 2*value, and always
-	// the same for the same name. The names may change with each version.
+	// Vary lets the simulator change an internal constant. It is called with the constant's name, its normal value, and the least value allowed. It
+	// must return a value from least to 2*value, and always the same one for the same name. The names may change with each version.
 	Vary func(name string, value, least int64) int64
 	// Wrap may wrap the state machine and the stores that Raft uses, just before Raft starts.
 	Wrap func(*fsm.Machine, *RaftParts)

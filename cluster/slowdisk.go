@@ -38,9 +38,11 @@ type timedLog struct {
 
 // diskLatency summarizes the recent latency of log writes.
 type diskLatency struct {
-	mean          time.Duration // moving average, including the write in progress if that is already slow
-	lastSlowWrite time.Duration // duration of the latest slow write, or 0 if recent slow writes total less than Timing.Stall
-	recentlySlow  bool          // recent slow writes add up to at least Timing.SlowSync
+	mean time.Duration // moving average, including the write in progress if that is already slow
+	// lastSlowWrite is the duration of the latest slow write. It is nonzero only while the disk counts as slow, which is when recent slow writes add
+	// up to Timing.Stall.
+	lastSlowWrite time.Duration
+	recentlySlow  bool // recent slow writes add up to at least Timing.SlowSync
 }
 
 func (l *timedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
@@ -48,7 +50,7 @@ func (l *timedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.
 func (l *timedLog) StoreLogs(entries []*raft.Log) error {
 	start := time.Now()
 	l.mu.Lock()
-	l.writeStart, l.slowTotal = start, l.recentDelay(start)
+	l.writeStart, l.slowTotal = start, l.recentSlowWriteTime(start)
 	idleHalfLives := start.Sub(l.lastEnd).Seconds() / (2 * l.timing.WatchFor).Seconds()
 	l.mean = time.Duration(float64(l.mean) * math.Exp2(-idleHalfLives)) // decay the average while the disk is idle
 	l.mu.Unlock()
@@ -68,8 +70,8 @@ func (l *timedLog) StoreLogs(entries []*raft.Log) error {
 	return err
 }
 
-// recentDelay returns the total duration of recent slow writes, or 0 if the disk has been idle for Timing.WatchFor. The caller holds the lock.
-func (l *timedLog) recentDelay(now time.Time) time.Duration {
+// recentSlowWriteTime returns the total duration of recent slow writes, or 0 if the disk has been idle for Timing.WatchFor. The caller holds the lock.
+func (l *timedLog) recentSlowWriteTime(now time.Time) time.Duration {
 	if l.writeStart.IsZero() && now.Sub(l.lastEnd) > l.timing.WatchFor {
 		return 0
 	}
@@ -80,7 +82,7 @@ func (l *timedLog) latency() diskLatency {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
-	latency, slowTotal := diskLatency{mean: l.mean, lastSlowWrite: l.lastSlowWrite}, l.recentDelay(now)
+	latency, slowTotal := diskLatency{mean: l.mean, lastSlowWrite: l.lastSlowWrite}, l.recentSlowWriteTime(now)
 	if running := now.Sub(l.writeStart); !l.writeStart.IsZero() && running >= l.timing.SlowSync {
 		latency.mean, latency.lastSlowWrite, slowTotal = latency.mean+max(running-latency.mean, 0)/meanWindow, max(latency.lastSlowWrite, running), slowTotal+running
 	}
@@ -90,9 +92,9 @@ func (l *timedLog) latency() diskLatency {
 	return latency
 }
 
-// slowCommitTime estimates how long a newly elected leader with a slow disk needs to commit a command, including the time in its queue. It
-// returns 0 unless this node's disk is slow.
-func (n *Node) slowCommitTime() time.Duration {
+// estimateSlowCommitTime estimates how long a new leader would need to commit a queued command if its disk were as slow as this node's. It returns 0
+// if this node's disk is not slow.
+func (n *Node) estimateSlowCommitTime() time.Duration {
 	if lastSlowWrite := n.disk.latency().lastSlowWrite; lastSlowWrite > 0 {
 		return n.timing.SlowSync + min(lastSlowWrite, n.timing.Stall)
 	}
@@ -107,7 +109,7 @@ func (n *Node) avoidSlowDisk(ctx context.Context) {
 		var recheck <-chan time.Time
 		latency := n.disk.latency()
 		if latency.lastSlowWrite > 0 {
-			fasterVoters = n.fasterMajority(ctx, latency.mean/fasterFactor)
+			fasterVoters = n.fasterVotersIfMajority(ctx, latency.mean/fasterFactor)
 		}
 		if fasterVoters == nil {
 			n.readiness.setSlowDisk(nil)
@@ -129,9 +131,9 @@ func (n *Node) avoidSlowDisk(ctx context.Context) {
 	}
 }
 
-// fasterMajority returns the other ready voters whose mean fsync latency is within limit, or nil if they are not a majority. Without such a majority,
+// fasterVotersIfMajority returns the other ready voters whose mean fsync latency is within limit, or nil if they are not a majority. Without such a majority,
 // giving up leadership would not help: commits and elections would still depend on a slow disk, and an election might never finish.
-func (n *Node) fasterMajority(ctx context.Context, limit time.Duration) (fasterVoters []raft.ServerID) {
+func (n *Node) fasterVotersIfMajority(ctx context.Context, limit time.Duration) (fasterVoters []raft.ServerID) {
 	ctx, cancel := context.WithTimeout(ctx, n.timing.Call)
 	defer cancel()
 	voters := raftnet.Voters(n.raft())
@@ -157,8 +159,9 @@ func (n *Node) transferToFaster(ctx context.Context, fasterVoters []raft.ServerI
 	return false
 }
 
-// muteWhileHung is called when a disk operation starts or stops hanging. It suppresses this node's Raft traffic during the hang. A leader also asks
-// a follower to take over, which saves an election timeout, but only if the followers that have the leader's whole log are a majority.
+// muteWhileHung is called when a disk operation starts or stops hanging. During the hang, this node sends no Raft traffic, so that the others elect a
+// new leader. If it is the leader and a majority of the voters have its whole log, it also asks one of them to take over, which saves an election
+// timeout.
 func (n *Node) muteWhileHung(hangs bool) {
 	n.transport.Mute(hangs)
 	if !hangs || !n.isLeaderWithPeers() {

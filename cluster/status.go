@@ -40,7 +40,7 @@ type Status struct {
 
 	// Versions up to v0.4.0 do not report the fields below.
 	Cluster    string   `json:"cluster,omitempty"`    // the cluster ID, "" until this node knows it
-	LogEnd     LogEnd   `json:"logEnd,omitzero"`      // the last log entry (zero if there is none), or the last applied entry if Reverted is set
+	LogEnd     LogEnd   `json:"logEnd,omitzero"`      // the last log entry; if the field Reverted is true, the last applied entry
 	Conflicts  []string `json:"conflicts,omitempty"`  // members whose committed log conflicts with this node's
 	ReplacedBy string   `json:"replacedBy,omitempty"` // ID of the cluster that has replaced this node's
 	Reverted   bool     `json:"reverted,omitempty"`   // this node lost entries that it wrote as leader (as in a VM rollback); it does not vote until caught up
@@ -66,8 +66,8 @@ type Member struct {
 // maxHashedObjects is the number of objects up to which Status computes the state hash on demand.
 const maxHashedObjects = 50_000
 
-// Status describes this node, for operators. Above maxHashedObjects, it does not compute Hash but takes it from the last comparison of
-// the replicas' state hashes. Until the first comparison, Hash and HashIndex are then zero.
+// Status describes this node, for operators. It computes the state hash only if there are at most maxHashedObjects objects. With more, it reports the
+// hash from the last periodic consistency check, or zero if there has been none.
 func (n *Node) Status() Status {
 	s := n.Summary()
 	index, hash := n.stateHashes.last()
@@ -94,7 +94,7 @@ func (n *Node) Summary() Status {
 		NewestLevel: fsm.LevelNewest,
 	}
 	s.AppliedIndex, _ = n.machine.Applied()
-	s.AgreedIndex = n.stateHashes.lastAgreed()
+	s.AgreedIndex = n.stateHashes.lastMajorityMatch()
 	if err := n.Ready(); err != nil {
 		s.NotReady = err.Error()
 	} else {

@@ -14,7 +14,8 @@ const DefaultElectionTimeout = 500 * time.Millisecond
 type Timing struct {
 	// Call is the timeout of one RPC to the leader, and of the quorum check that the leader makes before it returns a read index.
 	Call time.Duration
-	// SlowCall is the duration above which an RPC between nodes counts as slow. The default is below one TCP retransmission (200 ms), so packet loss counts.
+	// SlowCall is the duration above which an RPC between nodes counts as slow. By default it is just below TCP's retransmission timeout (200 ms), so
+	// that an RPC that loses a packet counts as slow.
 	SlowCall time.Duration
 	// ReadyEvery is the pause between a node's readiness checks. Each check is a read barrier, which succeeds only if a majority is reachable.
 	ReadyEvery time.Duration
@@ -25,8 +26,10 @@ type Timing struct {
 
 	// SlowSync is the duration above which a log write counts as slow.
 	SlowSync time.Duration
-	// Stall is how long a series of slow writes may take before the node reports not ready and transfers leadership. A single fsync may take
-	// 20% longer. Stall is short enough that most waiting writes still meet their deadline at the next leader.
+	// Stall is the limit for the total duration of consecutive slow log writes. The limit for a single fsync is 1.2*Stall. Beyond either limit, the
+	// node reports not ready and transfers leadership.
+	//
+	// Stall is short enough that the next leader can still complete most waiting client requests before their deadline.
 	Stall time.Duration
 	// YieldEvery is the minimum time between leadership transfers that one node starts because its disk is slow.
 	YieldEvery time.Duration
@@ -37,7 +40,7 @@ type Timing struct {
 	// CheckEvery is the time between a load balancer's health checks of a node, and CheckTimeout bounds one check.
 	CheckEvery   time.Duration
 	CheckTimeout time.Duration
-	// Drain is how long a load balancer keeps connections to an unready node open while another node is ready.
+	// Drain is how long a load balancer waits before it closes its connections to an unready node, provided that another node is ready.
 	Drain time.Duration
 	// Patience is how long a load balancer lets a new connection wait for a ready node.
 	Patience time.Duration
@@ -46,24 +49,24 @@ type Timing struct {
 // TimingOf derives the timeouts from an election timeout. Values below the default, including zero, count as the default, because a fast network
 // does not speed up disks or CPUs. SlowSync and Stall are constant, because the deadline of a write does not depend on the election timeout.
 func TimingOf(electionTimeout time.Duration) Timing {
-	unit := max(electionTimeout, DefaultElectionTimeout)
+	baseTimeout := max(electionTimeout, DefaultElectionTimeout)
 	return Timing{
-		Call:       2 * unit,
-		SlowCall:   3 * unit / 8,
-		ReadyEvery: 2 * unit,
-		ReadyFor:   3 * unit,
-		WatchFor:   10 * unit,
+		Call:       2 * baseTimeout,
+		SlowCall:   3 * baseTimeout / 8,
+		ReadyEvery: 2 * baseTimeout,
+		ReadyFor:   3 * baseTimeout,
+		WatchFor:   10 * baseTimeout,
 
 		SlowSync:   DefaultElectionTimeout / 2,
 		Stall:      2 * DefaultElectionTimeout,
-		YieldEvery: 20 * unit,
+		YieldEvery: 20 * baseTimeout,
 
-		QueueWait: 2 * unit,
+		QueueWait: 2 * baseTimeout,
 
-		CheckEvery:   unit / 2,
-		CheckTimeout: 2 * unit,
-		Drain:        3 * unit / 5,
-		Patience:     6 * unit,
+		CheckEvery:   baseTimeout / 2,
+		CheckTimeout: 2 * baseTimeout,
+		Drain:        3 * baseTimeout / 5,
+		Patience:     6 * baseTimeout,
 	}
 }
 
@@ -76,6 +79,7 @@ func (c *Config) timing() Timing {
 	} {
 		*limit = vary.Constant(c.Simulation.Vary, name, *limit, *limit/4)
 	}
-	t.Stall = max(t.Stall, t.SlowSync) // avoidSlowDisk rechecks only while slow writes total SlowSync, so a lower Stall could leave the node unready
+	// Stall must be at least SlowSync. Otherwise avoidSlowDisk could mark the disk as slow and never check it again.
+	t.Stall = max(t.Stall, t.SlowSync)
 	return t
 }

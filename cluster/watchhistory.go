@@ -22,7 +22,7 @@ func (n *Node) compact(ctx context.Context) {
 	ticker := time.NewTicker(n.overridable("compactEvery", compactInterval, compactInterval/50))
 	defer ticker.Stop()
 	var samples []revisionSample
-	var historyLimitTerm *leaderTerm // the last term in which this node proposed Config.HistoryBytes
+	var lastLimitProposalTerm *leaderTerm // the last term in which this node proposed Config.HistoryBytes
 	for {
 		select {
 		case <-ctx.Done():
@@ -36,7 +36,7 @@ func (n *Node) compact(ctx context.Context) {
 				samples = samples[1:]
 			}
 			term := n.lifecycle.load().term
-			if term == nil || compactTo <= n.History().Oldest() && term == historyLimitTerm {
+			if term == nil || compactTo <= n.History().Oldest() && term == lastLimitProposalTerm {
 				continue
 			}
 			command := fsm.Command{Op: fsm.OpCompact, Revision: compactTo, HistoryBytes: uint64(n.config.HistoryBytes)}
@@ -44,7 +44,7 @@ func (n *Node) compact(ctx context.Context) {
 				n.logger.Warn("failed to compact the watch history", "revision", compactTo, "error", err)
 				continue
 			}
-			historyLimitTerm = term
+			lastLimitProposalTerm = term
 		}
 	}
 }

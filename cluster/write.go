@@ -14,9 +14,11 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 )
 
-// Propose replicates a command, applies it exactly once, and returns its result. It overwrites the command's Session, Seq and Mark, which detect
-// duplicates. It works on every node, and retries across leader changes until ctx is done. After the leader's result arrives, Propose waits
-// until this node has applied the command too. If ctx is done during that wait, it still returns the result.
+// Propose replicates a command, applies it exactly once, and returns its result. It works on every node, and retries across leader changes until ctx
+// is done. It overwrites the command's fields Session, Seq and Mark, which serve to detect duplicates.
+//
+// After the leader's result arrives, Propose waits until this node has applied the command too. If ctx is done during that wait, it still returns the
+// result.
 //
 // Errors: ErrUnknownOutcome, ErrUnavailable, ErrOverloaded, ErrTooLarge, ErrClosed.
 func (n *Node) Propose(ctx context.Context, command fsm.Command) (fsm.Result, error) {
@@ -41,7 +43,7 @@ func (n *Node) Propose(ctx context.Context, command fsm.Command) (fsm.Result, er
 func (n *Node) setUpWritePath() {
 	n.proposer = proposer.New(proposer.Config{
 		ID: n.config.ID, Machine: n.machine, Leaders: n.leaders, Logger: n.logger,
-		Send: n.sendToLeader, Hung: n.client.Hung, HungAfter: n.timing.Call, Again: n.config.Meters.Again, CommitTime: n.slowCommitTime,
+		Send: n.sendToLeader, Hung: n.client.Hung, HungAfter: n.timing.Call, Again: n.config.Meters.Again, CommitTime: n.estimateSlowCommitTime,
 		MaxEntry: n.config.MaxEntry, MaxCommand: n.config.MaxCommand,
 		MaxWaiting: n.config.MaxWaiting, MaxWaitingCommands: n.config.MaxWaitingCommands, Vary: n.config.Simulation.Vary,
 	})
@@ -62,9 +64,9 @@ func (n *Node) sendToLeader(leader string, commands []byte, count int, done func
 			done(nil, err)
 			return
 		}
-		results, notice, err := decodeResults(payload, count)
+		results, commitNotice, err := decodeResults(payload, count)
 		done(results, err)
-		n.transport.Heed(raft.ServerID(leader), notice)
+		n.transport.Heed(raft.ServerID(leader), commitNotice)
 	}, binary.BigEndian.AppendUint32(nil, uint32(count)), commands)
 }
 

@@ -245,7 +245,8 @@ func (b *batch) delete(id string, current *Object, command *Command) {
 // so that all members discard the same events.
 func (b *batch) applyCompact(command *Command) {
 	if command.HistoryBytes > 0 {
-		b.next.window.compactToSize(b.next.historyLimit) // apply the old limit now, as a member whose batch ended here would have done
+		// Enforce the old limit first. A member whose batch ended just before this command has done so, and all members must discard the same events.
+		b.next.window.compactToSize(b.next.historyLimit)
 		b.next.historyLimit = command.HistoryBytes
 		b.next.window.compactToSize(b.next.historyLimit)
 	}
@@ -255,14 +256,14 @@ func (b *batch) applyCompact(command *Command) {
 // applyForm records the initial members of a new cluster and the IDs of their data directories. Only the first OpForm has an effect. A
 // later OpForm is Accepted if it lists the same members (a retry), and is rejected with Exists otherwise.
 func (b *batch) applyForm(command *Command) Outcome {
-	if len(b.next.incarnations) == 0 {
-		b.next.incarnations = make(map[string]string, len(command.Incarnations))
-		for node, incarnation := range command.Incarnations {
-			b.next.incarnations[strings.Clone(node)] = strings.Clone(incarnation)
+	if len(b.next.dataDirIDs) == 0 {
+		b.next.dataDirIDs = make(map[string]string, len(command.Incarnations))
+		for node, dataDirID := range command.Incarnations {
+			b.next.dataDirIDs[strings.Clone(node)] = strings.Clone(dataDirID)
 		}
 		return Accepted
 	}
-	if maps.Equal(b.next.incarnations, command.Incarnations) {
+	if maps.Equal(b.next.dataDirIDs, command.Incarnations) {
 		return Accepted
 	}
 	return Exists

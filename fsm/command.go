@@ -15,7 +15,7 @@ const (
 	OpOpenSession Op = 64 // opens Session for Node and ends every earlier session of Node
 	OpEndSession  Op = 65 // ends the session of Node but, unlike OpForget, keeps its member record
 	OpCompact     Op = 66 // discards the history up to and including Revision, and may set HistoryBytes
-	OpReady       Op = 67 // changes nothing; a leader commits it at the start of its term, or to wait until all earlier commands are applied
+	OpReady       Op = 67 // a no-op; a leader commits it at the start of its term, or to wait until all earlier commands are applied
 	OpForm        Op = 68 // records a new cluster's members and their data directory IDs (Incarnations); only the first OpForm has an effect
 	OpLevel       Op = 69 // raises the cluster's feature level to Level; a Level below the current one changes nothing
 	OpMember      Op = 70 // adds or updates the Member record of Node; rejected with Exists if Node is recorded with another data directory
@@ -54,8 +54,8 @@ type Command struct {
 	Nonvoter     bool              // OpMember: the leader does not promote the node automatically
 }
 
-// SetNonce sets a value that tells apart different commands with the same Session and Seq, which a process proposes if its VM is reverted to a
-// snapshot. The state machine returns a cached result only if the nonces match, and Stale otherwise. Zero means no nonce.
+// SetNonce sets a random value that distinguishes two commands with the same Session and Seq. A process reuses sequence numbers if its VM is reverted
+// to a snapshot. The state machine returns a cached result only if the nonces match, and the outcome Stale otherwise. Zero means no nonce.
 //
 // The nonce is stored in a field that the Op does not use, so set Op first. It never affects the state, so older versions can ignore it.
 func (c *Command) SetNonce(nonce uint64) {
@@ -97,7 +97,7 @@ const (
 	Missing  Outcome = 3 // update, delete: the key does not exist
 	Conflict Outcome = 4 // update, delete: the preconditions in Expect are not met
 	Ended    Outcome = 5 // the session is unknown or has ended: not applied now, but an earlier attempt may have been
-	Stale    Outcome = 6 // Seq is at or below the low-water mark, or was reused (see SetNonce): not applied now, but an earlier attempt may have been
+	Stale    Outcome = 6 // the command is a late duplicate whose result is no longer cached: not applied now, but an earlier attempt may have been
 	Early    Outcome = 7 // the command requires a feature level that the cluster has not reached
 	Moved    Outcome = 8 // create, update, delete: this store is read-only because of a migration from or to etcd
 )

@@ -13,7 +13,8 @@ func Dump(to io.Writer, state *State, revision, index, term uint64) error {
 		term:         term,
 	}}
 	if state.Move().Revision != 0 {
-		s.view.level = LevelMove // versions that predate migration would ignore its write block, so make them reject the snapshot
+		// During a migration, the store may be read-only. Older versions would ignore that, so raise the level to make them reject the snapshot.
+		s.view.level = LevelMove
 	}
 	return s.write(to)
 }

@@ -22,7 +22,7 @@ func (s *snapshot) hash() uint64 {
 		buffer = append(buffer, id[:]...)
 	}
 	if s.view.level > LevelFirst {
-		buffer = s.view.appendLevelFields(appendMap(buffer, s.view.incarnations))
+		buffer = s.view.appendLevelFields(appendMap(buffer, s.view.dataDirIDs))
 	}
 	s.view.state.root.each(func(object *Object) bool {
 		h.Write(buffer)

@@ -37,7 +37,7 @@ type view struct {
 	historyLimit  uint64                  // the oldest events are discarded when window.bytes exceeds this limit
 	changed       chan struct{}           // closed when new events are published, or a snapshot is restored
 	index, term   uint64                  // Raft index and term of the last applied log entry
-	incarnations  map[string]string       // maps the ID of each member that has joined to the random ID of its data directory
+	dataDirIDs    map[string]string       // maps the ID of each member that has joined to the random ID of its data directory
 	level         uint64                  // the cluster's feature level; 0 means LevelFirst
 	memberConfigs map[string]memberConfig // by node ID; set by OpMember
 }
@@ -102,8 +102,8 @@ func (m *Machine) currentRevision() uint64 { return m.view.Load().state.revision
 
 // Incarnation returns the recorded incarnation of a member (the random ID of its data directory), and whether one is recorded.
 func (m *Machine) Incarnation(node string) (string, bool) {
-	incarnation, ok := m.view.Load().incarnations[node]
-	return incarnation, ok
+	dataDirID, ok := m.view.Load().dataDirIDs[node]
+	return dataDirID, ok
 }
 
 // Sessions returns the open session of each node, together with the applied index and term at which they were read.

@@ -23,7 +23,7 @@ type Member struct {
 	Nonvoter    bool   // the node stays a non-voter until an operator promotes it
 }
 
-// memberConfig is a member's peer address and its non-voter setting. view.incarnations stores the rest of its Member record.
+// memberConfig is a member's peer address and its non-voter setting. view.dataDirIDs stores the rest of its Member record.
 type memberConfig struct {
 	address  string
 	nonvoter bool
@@ -35,12 +35,12 @@ func (m *Machine) Level() uint64 { return max(LevelFirst, m.view.Load().level) }
 // Members returns all member records by node ID. The caller may modify the map.
 func (m *Machine) Members() map[string]Member {
 	v := m.view.Load()
-	members := make(map[string]Member, len(v.incarnations)+len(v.memberConfigs))
-	for node, incarnation := range v.incarnations {
-		members[node] = Member{Incarnation: incarnation}
+	members := make(map[string]Member, len(v.dataDirIDs)+len(v.memberConfigs))
+	for node, dataDirID := range v.dataDirIDs {
+		members[node] = Member{Incarnation: dataDirID}
 	}
 	for node, config := range v.memberConfigs {
-		members[node] = Member{v.incarnations[node], config.address, config.nonvoter}
+		members[node] = Member{v.dataDirIDs[node], config.address, config.nonvoter}
 	}
 	return members
 }
@@ -48,9 +48,9 @@ func (m *Machine) Members() map[string]Member {
 // Member returns the record of one node, and whether it exists.
 func (m *Machine) Member(node string) (Member, bool) {
 	v := m.view.Load()
-	incarnation, hasIncarnation := v.incarnations[node]
+	dataDirID, hasDataDirID := v.dataDirIDs[node]
 	config, hasConfig := v.memberConfigs[node]
-	return Member{incarnation, config.address, config.nonvoter}, hasIncarnation || hasConfig
+	return Member{dataDirID, config.address, config.nonvoter}, hasDataDirID || hasConfig
 }
 
 // applyMember adds or updates a member record. If the node is already recorded with a different incarnation (data directory ID), the node has
@@ -59,13 +59,13 @@ func (b *batch) applyMember(command *Command) Outcome {
 	if b.next.level < LevelMembers {
 		return Early
 	}
-	incarnation := b.next.incarnations[command.Node]
-	if incarnation != "" && incarnation != command.Incarnation {
+	dataDirID := b.next.dataDirIDs[command.Node]
+	if dataDirID != "" && dataDirID != command.Incarnation {
 		return Exists
 	}
 	node := strings.Clone(command.Node)
-	if incarnation == "" && command.Incarnation != "" {
-		b.next.incarnations = withEntry(b.next.incarnations, node, strings.Clone(command.Incarnation))
+	if dataDirID == "" && command.Incarnation != "" {
+		b.next.dataDirIDs = withEntry(b.next.dataDirIDs, node, strings.Clone(command.Incarnation))
 	}
 	b.next.memberConfigs = withEntry(b.next.memberConfigs, node, memberConfig{strings.Clone(command.Address), command.Nonvoter})
 	return Accepted
@@ -77,7 +77,7 @@ func (b *batch) applyForget(node string) Outcome {
 		return Early
 	}
 	b.sessions.endSession(node)
-	b.next.incarnations = withoutEntry(b.next.incarnations, node)
+	b.next.dataDirIDs = withoutEntry(b.next.dataDirIDs, node)
 	b.next.memberConfigs = withoutEntry(b.next.memberConfigs, node)
 	return Accepted
 }

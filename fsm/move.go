@@ -11,7 +11,7 @@ type Phase uint8
 // The values are stored in the Move record and must not change.
 const (
 	Own     Phase = 0 // this store accepts writes
-	Relay   Phase = 1 // the external store accepts writes, and this store keeps a copy
+	Relay   Phase = 1 // writes are relayed to the external store, and this store keeps a copy
 	Leaving Phase = 2 // rollback: neither store accepts writes while the last changes are copied to the external store
 	Away    Phase = 3 // the rollback is complete: the external store accepts writes, and this store keeps no copy
 )
@@ -25,11 +25,16 @@ func (p Phase) String() string {
 
 // Move records the progress of a migration from or to an external store (etcd). It is stored as an object, so snapshots and hashes include it.
 type Move struct {
-	Phase  Phase
-	Epoch  uint64 // numbers the attempts, to fence off an earlier one's late writes; grows when a migration starts, returns to Relay or aborts a rollback
+	Phase Phase
+	// Epoch is a fencing token: writes that belong to an earlier attempt at the migration are rejected. It increases when a migration starts, when it
+	// goes back to the Relay phase, and when a rollback is aborted.
+	Epoch  uint64
 	Cursor uint64 // this store's copy has all of the external store's changes up to this revision; 0 while the copy is incomplete
-	Last   uint64 // a revision of the external store such that no Lease changed between it and Cursor
-	Base   uint64 // the revision to which this store jumps when it takes over writes (the cutover); 0 until then
+	// Last is a revision of the external store, at most Cursor. No Lease changed after Last and up to Cursor, so a watch that has seen Last has missed
+	// nothing.
+	Last uint64
+	// Base is this store's first revision after the cutover, when it takes over writes from the external store. It is 0 until then.
+	Base uint64
 
 	Candidates    bool   // LeaseCandidates are migrated too
 	LastCandidate uint64 // like Last, but for LeaseCandidates
@@ -58,11 +63,12 @@ func (s *State) Move() Move {
 // WithoutMove returns the state without the migration record.
 func (s *State) WithoutMove() *State { return s.Without(moveKey) }
 
-// MoveCommand returns an OpMove that sets the migration record to next, and stores copies of the external store's objects with their
-// original revisions. A copy with Revision 0 deletes its key. The command clears the history, because it records no events for these changes.
+// MoveCommand returns an OpMove that sets the migration record to next, and stores copies of the external store's objects with their original
+// revisions. A copy with Revision 0 deletes its key. These changes produce no watch events, so the command clears the history.
 //
-// The machine accepts the command only if the store's revision equals expect, so that it cannot overwrite a write that the proposer has not seen.
-// If next.Phase is Leaving, clients are still writing and that check would keep failing, so expect is compared with the migration record's revision.
+// The command is conditional. Normally the store's revision must equal expect, so that the command cannot overwrite a write that the proposer has not
+// seen. If next.Phase is Leaving, the migration record's revision must equal expect instead, because clients are still writing and the store's
+// revision keeps changing.
 func MoveCommand(expect uint64, next Move, copies []*Object) Command {
 	data := next.appendTo(nil)
 	for _, o := range copies {

@@ -98,18 +98,18 @@ func (r *snapshotDecoder) readHeader() error {
 	v.window.newest = v.window.oldest
 	v.historyLimit = c.uvarint()
 	r.counts.sessions, r.counts.ended, r.counts.objects = c.uvarint(), c.uvarint(), c.uvarint()
-	incarnations := c.stringMap()
+	dataDirIDs := c.stringMap()
 	if r.level > LevelFirst {
 		v.readLevelFields(c)
 	}
 	if c.failed || v.state.revision < v.window.oldest || v.level > LevelNewest {
 		return r.corruptError("invalid header")
 	}
-	for node, incarnation := range incarnations {
-		if v.incarnations == nil {
-			v.incarnations = make(map[string]string, len(incarnations))
+	for node, dataDirID := range dataDirIDs {
+		if v.dataDirIDs == nil {
+			v.dataDirIDs = make(map[string]string, len(dataDirIDs))
 		}
-		v.incarnations[strings.Clone(node)] = strings.Clone(incarnation)
+		v.dataDirIDs[strings.Clone(node)] = strings.Clone(dataDirID)
 	}
 	r.counts.events = v.state.revision - v.window.oldest
 	r.view = v
@@ -117,16 +117,16 @@ func (r *snapshotDecoder) readHeader() error {
 }
 
 func (r *snapshotDecoder) readSession(c *cursor) error {
-	id, node, mark := c.session(), c.string(), c.uvarint()
+	id, node, lowWaterMark := c.session(), c.string(), c.uvarint()
 	if r.sessions.open[id] != nil || r.sessions.openSession(id, node) != Accepted || len(r.sessions.ended) > 0 {
 		return r.corruptError("duplicate session for a node")
 	}
 	restored := r.sessions.getWritable(id)
-	restored.lowWaterMark = mark
+	restored.lowWaterMark = lowWaterMark
 	for range c.uvarint() {
 		seq := c.uvarint()
 		result := Result{Outcome: Outcome(c.byte()), Revision: c.uvarint()}
-		if c.failed || seq <= mark || seq-mark > sessionWindow {
+		if c.failed || seq <= lowWaterMark || seq-lowWaterMark > sessionWindow {
 			return r.corruptError("invalid session record")
 		}
 		restored.storeResult(seq, result, 0)

@@ -92,9 +92,9 @@ type sharedSession struct {
 	*session
 }
 
-// advanceLowWaterMark raises the low-water mark to the proposer's value (mark), or to seq - sessionWindow if that is higher.
-func (s *session) advanceLowWaterMark(mark, seq uint64) {
-	s.lowWaterMark = max(s.lowWaterMark, mark)
+// advanceLowWaterMark raises the low-water mark to the proposer's value, or to seq - sessionWindow if that is higher.
+func (s *session) advanceLowWaterMark(proposerLowWaterMark, seq uint64) {
+	s.lowWaterMark = max(s.lowWaterMark, proposerLowWaterMark)
 	if seq > sessionWindow {
 		s.lowWaterMark = max(s.lowWaterMark, seq-sessionWindow)
 	}

@@ -1,7 +1,7 @@
 package fsm
 
-// objectOverhead is the number of bytes charged to the quota for each object, in addition to its key and data. About 256 bytes are its real
-// memory overhead. The rest is headroom, because existing objects may grow slightly even when the quota is reached (see store.Quota).
+// objectOverhead is the number of bytes charged to the quota for each object, in addition to its key and data. The real memory overhead is about 256
+// bytes. The rest leaves room for existing objects to grow slightly, which is allowed even when the quota is reached (see store.Quota).
 const objectOverhead = 1 << 10
 
 // Size returns the number of bytes charged to a quota for the object. It is not part of snapshots or state hashes, so a new release may change the formula.

@@ -53,7 +53,7 @@ func (s *snapshot) write(to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	oldest := s.view.window.tailStart(s.options.TailEvents, uint64(max(0, s.options.TailBytes)))
+	oldest := s.view.window.snapshotHistoryStart(s.options.TailEvents, uint64(max(0, s.options.TailBytes)))
 	w.buffer = s.appendHeader(w.buffer, oldest)
 	for _, session := range s.sessions {
 		w.buffer = session.appendTo(w.buffer)
@@ -84,7 +84,7 @@ func (s *snapshot) appendHeader(dst []byte, oldest uint64) []byte {
 	} {
 		dst = binary.AppendUvarint(dst, number)
 	}
-	dst = appendMap(dst, s.view.incarnations)
+	dst = appendMap(dst, s.view.dataDirIDs)
 	if s.view.level > LevelFirst {
 		dst = s.view.appendLevelFields(dst)
 	}
@@ -146,8 +146,8 @@ func (s *snapshot) appendEvent(dst []byte, event *Event, oldest uint64) []byte {
 	return dst
 }
 
-// tailStart returns the revision after which events are included in a snapshot. It selects the newest events, up to the given count and total size in bytes.
-func (w *window) tailStart(events int, bytes uint64) (oldest uint64) {
+// snapshotHistoryStart returns the revision after which events are included in a snapshot. It selects the newest events, up to the given count and total size in bytes.
+func (w *window) snapshotHistoryStart(events int, bytes uint64) (oldest uint64) {
 	if w.newest-w.oldest <= uint64(max(0, events)) && w.bytes <= bytes {
 		return w.oldest
 	}

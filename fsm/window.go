@@ -18,8 +18,10 @@ const (
 	eventOverhead = 256
 )
 
-// window stores the history as a list of chunks, with one event for each revision from oldest+1 to newest. Readers get a copy of the window and
-// need no lock: the writer shares the chunks, but writes only past the copy's newest event, and clones the chunks slice before removing a chunk.
+// window stores the history as a list of chunks, with one event for each revision from oldest+1 to newest.
+//
+// Each reader gets a copy of the window struct, and needs no lock. This is safe because the writer never changes what a copy can see: it only appends
+// events, and clones the chunks slice before it removes a chunk.
 type window struct {
 	oldest, newest uint64
 	bytes          uint64 // sum of the events' sizes
@@ -96,8 +98,8 @@ func (w *window) compactToRevision(revision uint64) {
 	w.releaseCompacted()
 }
 
-// compactToSize discards the oldest events until the rest take at most limit bytes. The result depends only on the sizes of the newest
-// events, so a replica that restored a snapshot with less history discards only events that the others discard too.
+// compactToSize discards the oldest events until the rest take at most limit bytes. Which events remain depends only on the sizes of the newest
+// events. So all replicas compact alike, even one that restored a snapshot with a shorter history.
 func (w *window) compactToSize(limit uint64) {
 	for w.bytes > limit {
 		events := w.eventsFrom(w.oldest + 1)

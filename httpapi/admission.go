@@ -19,7 +19,7 @@ import (
 // admission contains a request's reservations in the shared pools (see limits). A share.Ticket is one reservation, and is empty until acquired.
 type admission struct {
 	limits            *limits
-	slot              share.Ticket  // permits the request to be in flight; from limits.slots, or limits.watches for a watch
+	slot              share.Ticket  // counts the request against Config.MaxInFlight, or a watch against Config.MaxWatches
 	smallWriteCPUSeat share.Ticket  // permit to process a small write, needed only if the user has many requests in flight (isHeavyUser)
 	extra             *extraTickets // tickets that most requests do not need, such as those for memory; nil until first used
 	inFlightCounter   *atomic.Int64 // the in-flight counter that this request has incremented, or nil
@@ -32,7 +32,7 @@ type extraTickets struct {
 	headerMemory, bodyMemory, responseMemory share.Ticket // memory for large headers, a large body and a large response
 	watchConnection                          share.Ticket // the connection that a watch over HTTP/1.1 occupies
 	largeWrite                               share.Ticket // permits decoding and proposing a large object
-	repeatedWrite                            share.Ticket // permits proposing more than one Raft command
+	multiCommandWrite                        share.Ticket // permits the request to propose several Raft commands
 	cpuSeat                                  share.Ticket // permits CPU-intensive work
 	largeWriteBytes                          int64        // the size for which largeWrite was acquired
 }
@@ -49,8 +49,10 @@ func (s *server) admitConnection(q *request) error {
 	return nil
 }
 
-// acquireRequestSlot waits until the request is within Config.MaxInFlight or, for a watch, Config.MaxWatches. Web UI files are exempt, as are health checks,
-// so that a busy server is not restarted as unhealthy. Metrics scrapes have a separate limit, because they matter most when the server is busy.
+// acquireRequestSlot waits until the request is within Config.MaxInFlight or, for a watch, Config.MaxWatches.
+//
+// Web UI files are exempt. So are health checks, because a busy server must not be restarted as unhealthy. Metrics scrapes have a separate limit,
+// because they matter most when the server is busy.
 func (q *request) acquireRequestSlot() error {
 	l := q.limits
 	switch {
@@ -103,8 +105,8 @@ func (q *request) acquire(pool *share.Pool, ticket *share.Ticket, weight int64) 
 			claim.Until = minDeadline
 		}
 	}
-	// The unread bodies of queued requests fill an HTTP/2 connection's flow-control window, which would block the running requests on that connection.
-	// So a write with a large unread body sets claim.Alone, which makes the pool reject it at once if the same user already has a request in the queue.
+	// Over HTTP/2, the unread bodies of queued requests can fill the connection's flow-control window and block all other requests on it. So do not
+	// queue a write with a large unread body if its user already has a request in the queue. Setting claim.Alone makes the pool reject it instead.
 	claim.Alone = q.http.ProtoMajor == 2 && q.isWrite && !q.bodyRead && (q.http.ContentLength < 0 || q.http.ContentLength > share.Small)
 	err := pool.Take(q.context(), ticket, claim)
 	q.canceledInQueue = err != nil && q.context().Err() != nil
@@ -129,7 +131,8 @@ func (q *request) extraTickets() *extraTickets {
 	return q.extra
 }
 
-// acquireSeat waits for permission to do CPU-intensive work, unless the request has it already. The seat expires after a quarter of queueWait.
+// acquireSeat waits for a CPU seat, which is a permit to do CPU-intensive work, unless the request already has one. The seat is released automatically
+// after a quarter of queueWait.
 func (q *request) acquireSeat() error {
 	cpuSeat := &q.extraTickets().cpuSeat
 	if cpuSeat.Held() {
@@ -151,14 +154,16 @@ func (q *request) releaseSeat() {
 	}
 }
 
-// startSending is called once the response is encoded. It releases the reservations for processing the request. It marks the slot, memory and connection
-// reservations as idle: if the client reads slowly, a pool may then abort the request and give them to another user.
+// startSending is called once the response is encoded. It releases what the request reserved for processing.
+//
+// The request keeps its slot, memory and connection while it sends the response, but marks them as idle. If the client reads slowly, a pool may then
+// abort the request and give them to another user.
 func (q *request) startSending() {
 	q.smallWriteCPUSeat.Release()
 	q.slot.Idle(slowReader{q})
 	if tickets := q.extra; tickets != nil {
 		tickets.largeWrite.Release()
-		tickets.repeatedWrite.Release()
+		tickets.multiCommandWrite.Release()
 		tickets.cpuSeat.ReleaseAfter(share.WritingTurn)
 		tickets.headerMemory.Idle(slowReader{q})
 		tickets.watchConnection.Idle(slowReader{q})
@@ -171,7 +176,7 @@ func (q *request) releaseAll() {
 	q.releaseSeat()
 	if tickets := q.extra; tickets != nil {
 		tickets.responseMemory.Release()
-		tickets.repeatedWrite.Release()
+		tickets.multiCommandWrite.Release()
 		tickets.largeWrite.Release()
 		tickets.bodyMemory.Release()
 		tickets.watchConnection.Release()

@@ -84,7 +84,7 @@ func TestCostlyRequestsWaitForTheirPoolAndRenewalsDoNot(t *testing.T) {
 		"large body":              {"POST", leasesPath + "?dryRun=All", leaseOf("new", share.Small), "json", []*share.Pool{l.bodyMemory, l.largeWrites, l.cpuSeats}},
 		"body that expands":       {"POST", leasesPath + "?dryRun=All", aliased, "yaml", []*share.Pool{l.largeWrites, l.cpuSeats}},
 		"review that expands":     {"POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", aliased, "yaml", []*share.Pool{l.largeWrites}},
-		"deletecollection":        {"DELETE", leasesPath + "?dryRun=All", "", "json", []*share.Pool{l.repeatedWrites, l.cpuSeats, l.responseMemory}},
+		"deletecollection":        {"DELETE", leasesPath + "?dryRun=All", "", "json", []*share.Pool{l.multiCommandWrites, l.cpuSeats, l.responseMemory}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			send := func() answer { return d.do(t, c.method, c.path, c.body, "Content-Type", "application/"+c.encoding) }
@@ -101,16 +101,16 @@ func TestCostlyRequestsWaitForTheirPoolAndRenewalsDoNot(t *testing.T) {
 			assert.Less(t, send().StatusCode, 300)
 		})
 	}
-	for _, pool := range []*share.Pool{l.slots, l.bodyMemory, l.largeWrites, l.repeatedWrites, l.responseMemory, l.cpuSeats} {
+	for _, pool := range []*share.Pool{l.slots, l.bodyMemory, l.largeWrites, l.multiCommandWrites, l.responseMemory, l.cpuSeats} {
 		awaitPool(t, pool, func(held int64, waiting int) bool { return held == 0 && waiting == 0 })
 	}
 	assert.Contains(t, d.do(t, "GET", "/metrics", "").body, `leasehold_held_back_total{limit="repeated-writes"} 1`)
 }
 
 func TestAShortBodyThatCanExpandCountsAsLarge(t *testing.T) {
-	assert.EqualValues(t, worstCaseBodySize, bodyWeight([]byte("a: &x 1\nb: *x"), "Application/Apply-Patch+YAML"))
-	assert.EqualValues(t, worstCaseBodySize, bodyWeight([]byte(`[{"op":"copy"}]`), "application/json-patch+json"))
-	assert.EqualValues(t, worstCaseBodySize, bodyWeight([]byte(`[{"op":"\u0063opy"}]`), "application/json-patch+json"))
+	assert.EqualValues(t, maxDecodeCostBodySize, bodyWeight([]byte("a: &x 1\nb: *x"), "Application/Apply-Patch+YAML"))
+	assert.EqualValues(t, maxDecodeCostBodySize, bodyWeight([]byte(`[{"op":"copy"}]`), "application/json-patch+json"))
+	assert.EqualValues(t, maxDecodeCostBodySize, bodyWeight([]byte(`[{"op":"\u0063opy"}]`), "application/json-patch+json"))
 	assert.EqualValues(t, 14, bodyWeight([]byte(`{"holder":"*"}`), "application/apply-patch+yaml"))
 	assert.EqualValues(t, 19, bodyWeight([]byte(`{"holder":"copy *"}`), "application/json"))
 }
@@ -232,7 +232,7 @@ func TestAPatchThatLostARaceWaitsForItsTurn(t *testing.T) {
 	g := newGate(t)
 	d := openDoorAt(t, g, briefWait)
 	g.change(t, fsm.OpCreate, "ns", "hot", nil)
-	fill(t, d.limits().repeatedWrites)
+	fill(t, d.limits().multiCommandWrites)
 	code := make(chan int)
 	go func() {
 		code <- d.do(t, "PATCH", leasesPath+"/hot", `{"spec":{"holderIdentity":"me"}}`, "Content-Type", "application/merge-patch+json").StatusCode

@@ -25,7 +25,7 @@ func (s *server) authenticate(q *request) (identity, error) {
 		protocols = q.http.Header[webSocketProtocolHeader]
 	}
 	user, err := s.config.Authenticator.Authenticate(q.http)
-	// A request without credentials counts as accepted in the metrics if its path needs none. Otherwise every health probe would count as a failure.
+	// In the metrics, a request without credentials counts as accepted if its path is public. Otherwise every health probe would count as a failure.
 	accepted := user != nil || q.isUIFile || auth.Authorise(s.config.Rights, nil, q.action()) == nil
 	s.metrics.auth.observeAuthentication(q.http, accepted, err, start)
 	id := identity{authenticated: user, user: user, anonymous: user == nil || user.Name == auth.Anonymous, webSocketProtocols: protocols}

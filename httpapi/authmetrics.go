@@ -13,11 +13,11 @@ import (
 
 // authMetrics counts and times authentication and authorization attempts by result, as kube-apiserver does.
 type authMetrics struct {
-	collectors                []prometheus.Collector
-	success, failure, invalid resultMetrics // results of authentication: failure means no credentials, and invalid means rejected credentials
-	revoked                   resultMetrics // authentication with a revoked certificate
-	allowed, forbidden        resultMetrics // results of authorization
-	certExpiry                prometheus.Histogram
+	collectors                                 []prometheus.Collector
+	success, noCredentials, invalidCredentials resultMetrics // results of authentication
+	revoked                                    resultMetrics // authentication with a revoked certificate
+	allowed, forbidden                         resultMetrics // results of authorization
+	certExpiry                                 prometheus.Histogram
 }
 
 // resultMetrics contains the counter and the histogram for one value of the result label.
@@ -54,8 +54,8 @@ func newAuthMetrics() *authMetrics {
 	})
 	return &authMetrics{
 		collectors: []prometheus.Collector{authnAttempts, authnDuration, authzAttempts, authzDuration, certExpiry}, certExpiry: certExpiry,
-		success: forResult(authnAttempts, authnDuration, "success"), failure: forResult(authnAttempts, authnDuration, "failure"),
-		invalid: forResult(authnAttempts, authnDuration, "error"), revoked: forResult(authnAttempts, authnDuration, "revoked"),
+		success: forResult(authnAttempts, authnDuration, "success"), noCredentials: forResult(authnAttempts, authnDuration, "failure"),
+		invalidCredentials: forResult(authnAttempts, authnDuration, "error"), revoked: forResult(authnAttempts, authnDuration, "revoked"),
 		allowed:   forResult(authzAttempts, authzDuration, "allowed"),
 		forbidden: forResult(authzAttempts, authzDuration, "no-opinion"), // kube-apiserver's label if no RBAC rule matches; RBAC never yields "denied"
 	}
@@ -68,9 +68,9 @@ func (a *authMetrics) observeAuthentication(r *http.Request, accepted bool, err 
 	case errors.Is(err, clientcert.ErrRevoked):
 		a.revoked.observe(duration)
 	case err != nil:
-		a.invalid.observe(duration)
+		a.invalidCredentials.observe(duration)
 	case !accepted:
-		a.failure.observe(duration)
+		a.noCredentials.observe(duration)
 	default:
 		a.success.observe(duration)
 	}

@@ -44,8 +44,8 @@ const (
 	maxLeasesInHint = 10
 )
 
-// addPermissionsHint returns err unchanged. If err is a 403, it adds a Warning header that explains how to get permissions. Only users with a client
-// certificate and a name that does not start with "system:" get the hint, because the permissions of other users are managed elsewhere.
+// addPermissionsHint returns err unchanged. If err is a 403, it adds a Warning header that explains how to get permissions. The hint applies only to
+// users that Leasehold's own tools manage: those who have a client certificate, and whose name does not start with "system:".
 func (q *request) addPermissionsHint(authorizer auth.Rights, err error) error {
 	if state := q.http.TLS; apierrors.IsForbidden(err) && q.user != nil && state != nil && len(state.PeerCertificates) > 0 &&
 		state.PeerCertificates[0].Subject.CommonName == q.user.Name && !strings.HasPrefix(q.user.Name, "system:") {
@@ -148,14 +148,14 @@ func (q *request) action() auth.Action {
 // toClientError converts an error from package auth into the error that the client gets.
 func toClientError(err error) error {
 	var (
-		denied   *auth.Denied
-		nameless *auth.Nameless
+		denied          *auth.Denied
+		missingUserName *auth.Nameless
 	)
 	switch {
 	case errors.As(err, &denied):
 		return forbidden(denied)
-	case errors.As(err, &nameless):
-		return badRequest("%v", nameless)
+	case errors.As(err, &missingUserName):
+		return badRequest("%v", missingUserName)
 	case errors.Is(err, auth.ErrUndecided):
 		return err
 	case err != nil:

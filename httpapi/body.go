@@ -34,7 +34,8 @@ func (q *request) readBody() error {
 	q.slot.Idle(slowSender{q})
 	err := q.readBodyBytes()
 	if stillHeld := q.slot.Busy(); !stillHeld || q.extra != nil && !q.extra.bodyMemory.Busy() {
-		if q.bodyRead = true; q.http.ProtoMajor == 1 { // a pool aborted the read because the client sent too slowly, so the connection cannot be reused
+		// The client sent the body too slowly, so the read was aborted. An HTTP/1.1 connection cannot be reused after that.
+		if q.bodyRead = true; q.http.ProtoMajor == 1 {
 			q.out.Header()["Connection"] = connectionClose
 		}
 		return errTooManyRequests

@@ -38,8 +38,10 @@ type Config struct {
 	// and the self-subject reviews.
 	Rights auth.Rights
 
-	// GarbageCollected reports whether a Kubernetes cluster's garbage collector manages the Leases and LeaseCandidates. If so, the collector's finalizers
-	// (orphan, foregroundDeletion) delay any deletion. If not, they delay only deletions that come through a front proxy. Nil means false.
+	// GarbageCollected reports whether a Kubernetes cluster's garbage collector manages the Leases and LeaseCandidates. Nil means false.
+	//
+	// Only that collector removes the finalizers "orphan" and "foregroundDeletion". If GarbageCollected is true, these finalizers always delay a
+	// deletion. If it is false, they do so only for requests that kube-apiserver has forwarded.
 	GarbageCollected func() bool
 
 	// Logger receives the state changes that matter to an operator. Requests are logged at Debug. Nil disables logging.
@@ -62,18 +64,21 @@ type Config struct {
 	// Tracer creates the spans of requests for stored objects. Nil disables tracing.
 	Tracer trace.Tracer
 
-	// Follower dispatches changes to watches; it is unrelated to a Raft follower. All servers of a node should share one. Nil means a new one.
+	// Follower notifies watches of changes to the store. It has nothing to do with a Raft follower. All servers of a node should share one. If it is
+	// nil, New creates one.
 	Follower *follow.Follower
 
 	// Extra contains the endpoints that are not part of the Kubernetes API, by path. Users need permission for the non-resource URL.
 	Extra map[string]Extra
 
-	// Guest reports whether Leasehold stores the Leases of a Kubernetes cluster. If so, that cluster owns the namespaces, and this API forbids deleting
-	// a namespace, because that would delete Leases that the cluster's clients still hold. Nil means false.
+	// Guest reports whether Leasehold stores the Leases of a Kubernetes cluster. If so, requests to delete a namespace are forbidden: that cluster
+	// owns the namespaces, and its clients may still hold the Leases in them. Nil means false.
 	Guest func() bool
 
-	// Electing reports whether a Raft election is in progress, so that no other node could serve a client either. During an election, a
-	// node that is not ready lets requests wait until their deadline, keeps its connections open, and sets ElectionHeader. Nil means false.
+	// Electing reports whether a Raft election is in progress. Nil means false.
+	//
+	// A node that is not ready normally sends its clients to other nodes. During an election no node is ready, so it instead lets requests wait until
+	// their deadline, keeps its connections open, and sets ElectionHeader.
 	Electing func() bool
 
 	// Admit is called for each authenticated request except health checks. It reports whether the request's connection may stay open. If
@@ -87,8 +92,8 @@ type Config struct {
 	// default from cluster.TimingOf.
 	QueueWait time.Duration
 
-	// MaxInFlight limits concurrent requests, not counting watches. Two other counts have the same limit: queued requests, and rejected
-	// requests whose 429 response is being delayed to slow down retries. 0 means DefaultMaxInFlight.
+	// MaxInFlight limits concurrent requests, not counting watches. As many requests again may wait in the queue. The same number also limits how many
+	// 429 responses are delayed at once to slow down retries. 0 means DefaultMaxInFlight.
 	MaxInFlight int
 
 	// MaxWatches limits the number of open watches. 0 means DefaultMaxWatches.
@@ -101,13 +106,15 @@ type Config struct {
 	// a limit per list: a single list that exceeds it can still be sent. 0 means DefaultMaxListBytes.
 	MaxListBytes int64
 
-	// MaxBodyBytes limits the memory, in bytes, that the bodies of all requests use together. It is not a limit per request. Bodies of up to 4 KiB do not
-	// count. Headers count too, except for the first 16 KiB of each request. 0 means DefaultMaxBodyBytes.
+	// MaxBodyBytes limits the total memory, in bytes, for the large bodies and headers of all requests. It is not a limit per request. A body is large
+	// above 4 KiB, and headers above 16 KiB. 0 means DefaultMaxBodyBytes.
 	MaxBodyBytes int64
 
-	// MaxWorkBytes limits the total size of all large request bodies that are being decoded or proposed at once, because decoding 512 KiB can take 150 MB.
-	// A single larger body is still accepted. An extra 25% is reserved for users with few large writes in progress, so that they need not wait for
-	// other users. 0 means DefaultMaxWorkBytes.
+	// MaxWorkBytes limits the total size of all large request bodies that are being decoded or proposed at once. The limit is low, because decoding
+	// 512 KiB can take 150 MB of memory. 0 means DefaultMaxWorkBytes.
+	//
+	// A single body may exceed the limit. Users who have few large writes in progress may exceed it by 25%, so that they need not wait for other
+	// users.
 	MaxWorkBytes int64
 
 	// MaxRenderBytes limits the memory for rendering one list in any encoding except protobuf, in bytes. A larger list fails with an error

@@ -15,7 +15,7 @@ import (
 // maxGenerateNameAttempts is how many names create tries for one generateName before it reports a conflict.
 const maxGenerateNameAttempts = 8
 
-// errVersionOnCreate rejects a new object that has a resourceVersion, with 500 as in kube-apiserver. A dry run accepts and echoes the resourceVersion.
+// errVersionOnCreate rejects a create whose object has a resourceVersion. As in kube-apiserver, the status code is 500, and a dry run is not rejected.
 var errVersionOnCreate = errors.New("resourceVersion should not be set on objects to be created")
 
 // create handles POST. It leaves detecting a duplicate name to the state machine, because the local state may be stale.
@@ -104,8 +104,9 @@ func (s *server) insert(q *request, dryRun bool, decision *decide.Next) (*respon
 	return &response{code: http.StatusCreated, object: writtenObject(&command, result)}, nil
 }
 
-// admitCreate runs the kind's own admission check, and rejects creating an object in a terminating namespace. The local state may be stale,
-// so a rejection is first confirmed with a linearizable read. An acceptance needs no such read, because a wrongly admitted object is
+// admitCreate runs the kind's own admission check, and rejects creating an object in a terminating namespace.
+//
+// The local state may be stale, so a rejection is first confirmed with a linearizable read. Wrongly accepting an object is harmless, because it is
 // deleted with the rest of the namespace.
 func (s *server) admitCreate(q *request, next object.Object) error {
 	if q.kind.Admit != nil {

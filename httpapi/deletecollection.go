@@ -20,8 +20,8 @@ import (
 // collectionWorkers is the number of concurrent deletions per request. Concurrency lets them be batched in the Raft log.
 const collectionWorkers = 16
 
-// unlimitedPageSize is the list limit for a deletecollection that sets none. kube-apiserver always lists with a limit here, which makes the list read
-// exactly the requested resourceVersion, not a newer one. A huge limit has the same effect, and still returns all objects in one page.
+// unlimitedPageSize is the list limit for a deletecollection that sets none. A list with a limit reads exactly the requested resourceVersion, whereas
+// one without may read a newer one. kube-apiserver always sets a limit here, so set one too, but one that is never reached.
 const unlimitedPageSize = math.MaxInt64
 
 // deleteCollection individually deletes the objects that a list with the same query returns, and responds with that list, as it was before
@@ -45,7 +45,7 @@ func (s *server) deleteCollection(q *request) (*response, error) {
 		selection.Limit = unlimitedPageSize
 	}
 	q.extraTickets().largeWrite.Release() // this reservation was needed only to decode the body, and the deletions may take long
-	if err := q.reserveRepeatedWrite(); err != nil {
+	if err := q.reserveMultiCommandWrite(); err != nil {
 		return nil, err
 	}
 	q.releaseSeat()

@@ -42,8 +42,9 @@ func (s *server) readinessChecks() []healthCheck {
 	return checks
 }
 
-// checkQuorum returns an error if the node has lost its quorum, so that the request fails fast and the client has time to try another node.
-// It returns nil while the node is stopping, during an election, and before the node's first quorum: the request then proceeds or waits.
+// checkQuorum returns an error if the node has lost its quorum, so that the request fails fast and the client has time to try another node. In three
+// cases it returns nil although the node is not ready: during startup, during an election, and during shutdown. The request then proceeds, or waits
+// for a leader.
 func (s *server) checkQuorum() error {
 	if err := s.readiness(); err != nil && s.wasReady.Load() && !errors.Is(err, cluster.ErrClosed) && !s.isElecting(err) {
 		return fmt.Errorf("%w: %v", cluster.ErrUnavailable, err)
@@ -89,8 +90,8 @@ func (s *server) readiness() error {
 
 func (s *server) addHealth(table *routes) {
 	for name, checks := range map[string]func() []healthCheck{"livez": s.livenessChecks, "healthz": s.livenessChecks, "readyz": s.readinessChecks} {
-		table.addExactly("/"+name, healthEndpoint(func(q *request) (*response, error) { return s.healthResponse(q, name, checks()...), nil }))
-		table.addExactly("/"+name+"/{check}", singleCheckEndpoint(checks))
+		table.addWithoutSlash("/"+name, healthEndpoint(func(q *request) (*response, error) { return s.healthResponse(q, name, checks()...), nil }))
+		table.addWithoutSlash("/"+name+"/{check}", singleCheckEndpoint(checks))
 	}
 }
 

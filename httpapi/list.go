@@ -56,7 +56,8 @@ func (s *server) readPage(q *request, options *listOptions) (objects []*fsm.Obje
 		maxScanned = state.Count(selector.kind.Resource.Resource, selector.namespace, after)
 	}
 	if selector := &options.selector; selector.labels != nil || selector.fields != nil && selector.kind.Selectable != nil {
-		maxScanned += maxUnthrottledScan // inflate the count to force a wait for a CPU seat: this selector reads the objects, which may be large
+		// This selector must read the objects, which may be large. Raise the count above the threshold, so that the list waits for a CPU seat.
+		maxScanned += maxUnthrottledScan
 	}
 	objects, err = q.reserveForList(maxScanned, func() (found []*fsm.Object) {
 		found, meta = s.selectPage(state, after, options)
@@ -129,7 +130,8 @@ func (s *server) stateForList(q *request, options *listOptions) (state *fsm.Stat
 	exact := options.ResourceVersionMatch == metav1.ResourceVersionMatchExact ||
 		options.ResourceVersionMatch == "" && options.Limit > 0 && revision > 0
 	switch {
-	case resourceVersion == "", exact && revision == 0: // Exact with "00" passes validation and parses as 0; treat it as no resourceVersion
+	// A resourceVersion such as "00" is valid with Exact, but parses as 0. Treat it like a missing resourceVersion.
+	case resourceVersion == "", exact && revision == 0:
 		state, err = s.linearizableState()
 	case exact:
 		state, err = s.stateAt(q, revision)

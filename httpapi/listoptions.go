@@ -30,9 +30,9 @@ func (s *server) listOptions(q *request) (*listOptions, error) {
 	if q.kind.Selectable == nil {
 		return s.listOptionsWithFields(q, runtime.DefaultMetaV1FieldSelectorConversion)
 	}
-	known := q.kind.Selectable(q.kind.New())
+	selectableFields := q.kind.Selectable(q.kind.New())
 	return s.listOptionsWithFields(q, func(name, value string) (string, string, error) {
-		if !known.Has(name) {
+		if !selectableFields.Has(name) {
 			return "", "", fmt.Errorf("field label not supported: %s", name)
 		}
 		return name, value, nil
@@ -151,7 +151,8 @@ func (s *server) parseShard(q *request, text string) (*shard.Selector, error) {
 			return nil, err
 		}
 		q.extra.cpuSeat.ReleaseAfter(requestTimeout)
-		if q.isWrite { // the write is a deletecollection, which decodes its body next, so keep the CPU seat a little longer
+		// This is a deletecollection. Decoding its body comes next and is CPU-intensive too, so keep the CPU seat a little longer.
+		if q.isWrite {
 			defer q.extra.cpuSeat.ReleaseAfter(q.limits.queueWait / 4)
 		} else {
 			defer q.releaseSeat()
@@ -190,8 +191,8 @@ func parseGetVersion(query url.Values) (resourceVersion string, revision uint64,
 	return resourceVersion, revision, err
 }
 
-// interest returns the range of keys whose changes must wake a watch with this selector.
-func (s *selector) interest() follow.Interest {
+// watchedKeys returns the range of keys whose changes must wake a watch with this selector.
+func (s *selector) watchedKeys() follow.Interest {
 	resource := s.kind.Resource.Resource
 	if s.namespace == "" {
 		return follow.Interest{Resource: resource}

@@ -42,7 +42,7 @@ func newMetrics(registry *prometheus.Registry, l *limits, watchDispatcher *follo
 	}
 	mutating := inFlight("mutating", func() float64 { return float64(l.mutatingInFlight.Load()) })
 	readOnly := inFlight("readOnly", func() float64 { return float64(l.readOnlyInFlight.Load()) })
-	for _, collector := range append(slices.Concat(m.auth.collectors, m.requests.collectors()), m.events, m.watches, mutating, readOnly, l.report) {
+	for _, collector := range append(slices.Concat(m.auth.collectors, m.requests.collectors()), m.events, m.watches, mutating, readOnly, l.rejectionReport) {
 		if err := registry.Register(collector); err != nil {
 			return nil, err
 		}

@@ -53,16 +53,16 @@ func negotiate(q *request) (responseFormat, error) {
 		f.Accepted = f.forStatus().Accepted
 		return f, nil
 	}
-	offer := media.OfferShapes
+	offeredFormats := media.OfferShapes
 	switch {
 	case q.verb == "list":
-		offer = media.OfferLists
+		offeredFormats = media.OfferLists
 	case q.verb == "watch":
-		offer = media.OfferStream
+		offeredFormats = media.OfferStream
 	case q.noTable:
-		offer = media.OfferPartial
+		offeredFormats = media.OfferPartial
 	}
-	accepted, err := q.encodings.Negotiate(f.accept, offer)
+	accepted, err := q.encodings.Negotiate(f.accept, offeredFormats)
 	if err != nil {
 		return f, err
 	}

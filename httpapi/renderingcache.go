@@ -35,8 +35,9 @@ type jsonCacheEntry struct {
 	json atomic.Pointer[media.Rendered]
 }
 
-// get returns the JSON of an object, from the cache if possible. Two cases bypass the cache. A temporary object (Created == 0) is not in the store, so no other
-// request can reuse its JSON. A view (kind.View) converts another kind's stored objects, so its JSON differs from the cached JSON.
+// get returns the JSON of an object, from the cache if possible. It bypasses the cache in two cases:
+//   - The object is not in the store, but was built for this response (Created is 0). No other request could reuse its JSON.
+//   - The kind presents the stored objects of another kind in a different form (kind.View), so the cached JSON does not apply.
 func (c *jsonCache) get(kind *decide.Kind, stored *fsm.Object) (media.Rendered, error) {
 	if stored.Created == 0 || kind.View {
 		return kind.Stored(stored).Render()

@@ -38,8 +38,8 @@ type request struct {
 	body     []byte
 	bodyRead bool // the body has been read completely, or reading was aborted
 
-	// reachedHandler is true once the request is authorized and has a valid route. As in kube-apiserver, only such a request gets the
-	// kind's deprecation warning, even if its handler then rejects it.
+	// reachedHandler is true once the request is authorized and has a valid route. As in kube-apiserver, deprecation warnings are sent only from then
+	// on.
 	reachedHandler bool
 
 	admission

@@ -60,7 +60,7 @@ func (info *requestInfo) inferVerb(r *http.Request) {
 	if info.verb == "watch" || info.verb == "proxy" {
 		return
 	}
-	named := info.key.Name != ""
+	hasName := info.key.Name != ""
 	switch r.Method {
 	case http.MethodPost:
 		info.verb = "create"
@@ -70,12 +70,12 @@ func (info *requestInfo) inferVerb(r *http.Request) {
 		info.verb = "patch"
 	case http.MethodDelete:
 		info.verb = "delete"
-		if !named {
+		if !hasName {
 			info.verb = "deletecollection"
 		}
 	case http.MethodGet, http.MethodHead:
 		info.verb = "get"
-		if !named {
+		if !hasName {
 			info.verb = "list"
 			if wantsWatch(r.URL) {
 				info.verb = "watch"

@@ -119,18 +119,18 @@ func (m *requestMetrics) seriesFor(key labels) *requestSeries {
 	if cached, ok := m.series.Load(key); ok {
 		return cached.(*requestSeries)
 	}
-	code, common := strconv.Itoa(key.code), key.values()
-	all := append([]string{code, key.dryRun}, common...)
+	code, commonLabels := strconv.Itoa(key.code), key.values()
+	all := append([]string{code, key.dryRun}, commonLabels...)
 	created := &requestSeries{
 		requests: m.requests.WithLabelValues(all...),
 		duration: m.duration.WithLabelValues(all...),
-		size:     m.size.WithLabelValues(common...),
+		size:     m.size.WithLabelValues(commonLabels...),
 	}
 	if key.dryRun == "" {
-		created.sli = m.sli.WithLabelValues(common...)
+		created.sli = m.sli.WithLabelValues(commonLabels...)
 	}
 	if key.code == http.StatusTooManyRequests || key.code == http.StatusGatewayTimeout {
-		created.terminated = m.terminated.WithLabelValues(append([]string{code}, common...)...)
+		created.terminated = m.terminated.WithLabelValues(append([]string{code}, commonLabels...)...)
 	}
 	cached, _ := m.series.LoadOrStore(key, created)
 	return cached.(*requestSeries)

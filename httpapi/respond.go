@@ -170,9 +170,10 @@ func (q *request) allWarnings() []string {
 	return append([]string{q.kind.Warning}, q.warnings...)
 }
 
-// connectionClose is the value of "Connection: close". Over HTTP/2, net/http does not send the header, but closes the connection once its streams have
-// finished. Responses to anonymous HTTP/2 clients set this header, so that such a client cannot flood one connection with cheap requests. Legitimate clients
-// simply reconnect.
+// connectionClose is the value of the header "Connection: close". It also works over HTTP/2, where net/http closes the connection once its streams
+// have finished.
+//
+// Responses to anonymous HTTP/2 clients set it, so that such a client cannot flood one connection with cheap requests.
 var connectionClose = []string{"close"}
 
 var cacheControlNoCache = []string{"no-cache, private"}

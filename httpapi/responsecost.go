@@ -21,7 +21,7 @@ func estimateMemory(objects ...*fsm.Object) (bytes int64) {
 	return bytes
 }
 
-// estimateMemory scales the result of the function estimateMemory for a format that needs more memory, such as YAML.
+// estimateMemory returns roughly how many bytes of memory a response with these objects needs in this format. YAML, for example, needs more than JSON.
 func (f responseFormat) estimateMemory(objects ...*fsm.Object) int64 {
 	return estimateMemory(objects...) * max(1, f.memoryPerJSONByte()/3)
 }

@@ -52,13 +52,13 @@ func (s *server) newRoutes(documents discovery.Documents, kinds []*decide.Kind, 
 
 	s.addHealth(table)
 	for path, extra := range s.config.Extra {
-		table.addExactly(path, extra.endpoint)
+		table.addWithoutSlash(path, extra.endpoint)
 	}
-	table.addExactly("/metrics", s.metricsEndpoint)
-	table.addExactly("/", s.indexEndpoint(documents))
+	table.addWithoutSlash("/metrics", s.metricsEndpoint)
+	table.addWithoutSlash("/", s.indexEndpoint(documents))
 	for path, document := range documents {
 		if strings.HasPrefix(path, "/openapi/") {
-			table.addExactly(path, discoveryEndpoint(document))
+			table.addWithoutSlash(path, discoveryEndpoint(document))
 		} else {
 			table.add(path, discoveryEndpoint(document))
 		}
@@ -72,8 +72,8 @@ func (table *routes) add(path string, e endpoint) {
 	table.router.Path(path + "{slash:/?}").Name(path)
 }
 
-// addExactly registers a path that must not have a trailing slash. It is for paths outside the API: health, metrics and OpenAPI.
-func (table *routes) addExactly(path string, e endpoint) {
+// addWithoutSlash registers a path that must not have a trailing slash. It is for paths outside the API: health, metrics and OpenAPI.
+func (table *routes) addWithoutSlash(path string, e endpoint) {
 	table.endpoints[path] = e
 	table.router.Path(path).Name(path)
 }

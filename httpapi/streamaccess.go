@@ -56,8 +56,8 @@ func (a *streamAccess) recheckAccess() bool {
 		return false
 	}
 	a.abortTimer = time.AfterFunc(abortGracePeriod, a.abortStream)
-	// If only the client certificate is invalid, do not cancel yet: the client would resume on the same connection and get 401. Give the
-	// server time to close the connection instead (see auth.Authenticator.CertificateLost).
+	// If the only problem is the client certificate, do not end the stream yet: the client would resume on the same connection and get 401. The server
+	// will soon close the whole connection instead (see auth.Authenticator.CertificateLost), and the client can then present a new certificate.
 	if !errors.Is(err, auth.ErrUnknownCertificate) || errors.Is(err, auth.ErrUnknownToken) {
 		a.cancel()
 	}

@@ -25,7 +25,7 @@ import (
 // the client falls so far behind that this position is compacted, the watch terminates with 410 (Expired).
 type watch struct {
 	server        *server
-	interest      follow.Interest // the keys whose changes wake this watch
+	watchedKeys   follow.Interest // the keys whose changes wake this watch
 	reader        *follow.Reader  // the watch's position in the history; set by run
 	format        responseFormat
 	selector      selector
@@ -34,16 +34,16 @@ type watch struct {
 	throttle      watchThrottle
 	startRevision uint64 // the watch sends the changes after this revision
 
-	bookmarks      bool          // the client asked for bookmarks
-	markInitialEnd bool          // send a bookmark after the initial events (sendInitialEvents)
-	columnsSent    bool          // the column definitions of a Table have been sent
-	timeout        time.Duration // total duration of the watch
-	deadline       time.Time     // set by run
+	bookmarks            bool          // the client asked for bookmarks
+	sendInitialEventsEnd bool          // send a bookmark after the initial events (sendInitialEvents)
+	columnsSent          bool          // the column definitions of a Table have been sent
+	timeout              time.Duration // total duration of the watch
+	deadline             time.Time     // set by run
 
 	buffer       []byte // encoded events (frames) that have not been written yet
 	frames       int    // number of frames in buffer
 	eventsSent   prometheus.Counter
-	pooledBuffer *[]byte // the slice borrowed from the buffers pool for buffer; nil while the watch is idle
+	pooledBuffer *[]byte // the memory that backs the field buffer, borrowed from a sync.Pool; nil while the watch is idle
 	flushed      bool    // everything written so far, including the HTTP response header, has been flushed
 }
 
@@ -72,7 +72,8 @@ const (
 	bookmarkInterval   = time.Minute
 	lastBookmarkMargin = 2 * time.Second // the last bookmark is sent this long before the timeout
 
-	injectedBookmarkOffset = 16 // for fault injection tests only: the injected bug seeded.BookmarkAhead adds this to a bookmark's revision
+	// injectedBookmarkOffset is what a deliberate bug (seeded.BookmarkAhead) adds to a bookmark's revision, to test the chaos harness.
+	injectedBookmarkOffset = 16
 )
 
 // watchStart is what a watch sends before it starts to stream changes.
@@ -87,14 +88,14 @@ func (s *server) watch(q *request) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := s.newWatch(q, options, options.selector.interest())
+	w := s.newWatch(q, options, options.selector.watchedKeys())
 	w.eventWriter = objectEventWriter{w}
 	return w.prepare(q, options)
 }
 
-func (s *server) newWatch(q *request, options *listOptions, interest follow.Interest) *watch {
+func (s *server) newWatch(q *request, options *listOptions, watchedKeys follow.Interest) *watch {
 	return &watch{
-		server: s, interest: interest, format: q.format, selector: options.selector,
+		server: s, watchedKeys: watchedKeys, format: q.format, selector: options.selector,
 		throttle:   watchThrottle{request: q},
 		bookmarks:  options.AllowWatchBookmarks,
 		timeout:    watchTimeout(options.TimeoutSeconds),
@@ -128,7 +129,7 @@ func (w *watch) prepare(q *request, options *listOptions) (*response, error) {
 	sendInitial := revision == 0
 	if options.SendInitialEvents != nil {
 		sendInitial = *options.SendInitialEvents
-		w.markInitialEnd = sendInitial
+		w.sendInitialEventsEnd = sendInitial
 	}
 	initial := new(watchStart)
 	switch {
@@ -182,7 +183,7 @@ func (w *watch) serve(ctx context.Context, q *request, out http.ResponseWriter, 
 // run sends the initial events and then the changes, until ctx is done, the watch times out, the client leaves or this node stops serving.
 func (w *watch) run(ctx context.Context, out watchTransport, initial *watchStart) {
 	w.out, w.deadline = out, time.Now().Add(w.timeout)
-	w.reader = w.server.watchDispatcher.Read(w.interest, w.startRevision, w.deadline, out.abort)
+	w.reader = w.server.watchDispatcher.Read(w.watchedKeys, w.startRevision, w.deadline, out.abort)
 	defer w.reader.Close()
 	w.throttle.ctx = ctx
 	defer w.throttle.reset()
@@ -225,7 +226,7 @@ func (w *watch) run(ctx context.Context, out watchTransport, initial *watchStart
 
 // writeInitialEvents writes the existing objects, followed by the initial-events-end bookmark if the client asked for it.
 func (w *watch) writeInitialEvents(state *fsm.State) error {
-	if err := w.eventWriter.writeState(state); err != nil || !w.bookmarks || !w.markInitialEnd {
+	if err := w.eventWriter.writeState(state); err != nil || !w.bookmarks || !w.sendInitialEventsEnd {
 		return err
 	}
 	return w.eventWriter.writeBookmark(state.Revision(), initialEventsEnd)
@@ -246,8 +247,8 @@ func (w *watch) nextBookmark(now time.Time, interval time.Duration) time.Time {
 // catchUp sends all events in the history that the watch has not sent yet.
 func (w *watch) catchUp() error {
 	var filter keyfilter.Filter
-	if w.interest != follow.Namespaces { // a watch of namespaces cannot filter by key: creating or deleting any object can add or remove a namespace
-		filter = keyfilter.New(w.server.store, fsm.Key{Resource: w.interest.Resource, Namespace: w.interest.Namespace, Name: w.selector.name})
+	if w.watchedKeys != follow.Namespaces { // a watch of namespaces cannot filter by key: creating or deleting any object can add or remove a namespace
+		filter = keyfilter.New(w.server.store, fsm.Key{Resource: w.watchedKeys.Resource, Namespace: w.watchedKeys.Namespace, Name: w.selector.name})
 	}
 	for {
 		events, err := w.reader.Next()
@@ -261,11 +262,11 @@ func (w *watch) catchUp() error {
 			return w.flush()
 		}
 		for i := 0; i < len(events); i++ {
-			if err := w.throttle.step(); err != nil {
+			if err := w.throttle.beforeItem(); err != nil {
 				return err
 			}
 			skipped, examined := filter.Skip(events[i:])
-			w.throttle.steps += examined
+			w.throttle.processedItems += examined
 			if i += skipped; i == len(events) {
 				break
 			}
@@ -304,9 +305,9 @@ func (w *watch) tooOldError() error {
 func (w *watch) sendError(err error) {
 	status := statusOf(err)
 	status.APIVersion, status.Kind = "v1", "Status"
-	plain := media.Accepted{Encoding: w.format.Encoding}
-	object, err := plain.Encode(status)
-	if err == nil && w.commitFrame(plain.AppendFrame(w.frameBuffer(), media.EventError, object)) == nil {
+	statusFormat := media.Accepted{Encoding: w.format.Encoding}
+	object, err := statusFormat.Encode(status)
+	if err == nil && w.commitFrame(statusFormat.AppendFrame(w.frameBuffer(), media.EventError, object)) == nil {
 		_ = w.flush()
 	}
 }

@@ -344,8 +344,8 @@ func newWatch(s *server, selected selector, cursor uint64, timeout time.Duration
 	w := &watch{
 		eventsSent: prometheus.NewCounter(prometheus.CounterOpts{Name: "events"}),
 		server:     s, selector: selected, startRevision: cursor, timeout: timeout,
-		interest: selected.interest(),
-		throttle: watchThrottle{request: &request{http: &http.Request{URL: &url.URL{}}, admission: admission{limits: s.limits}}},
+		watchedKeys: selected.watchedKeys(),
+		throttle:    watchThrottle{request: &request{http: &http.Request{URL: &url.URL{}}, admission: admission{limits: s.limits}}},
 	}
 	w.eventWriter = objectEventWriter{w}
 	return w

@@ -13,7 +13,7 @@ type objectEventWriter struct{ *watch }
 
 func (w objectEventWriter) writeState(state *fsm.State) error {
 	writeIfMatches := func(object *fsm.Object) error {
-		if err := w.throttle.step(); err != nil {
+		if err := w.throttle.beforeItem(); err != nil {
 			return err
 		}
 		if !w.selector.matchesKey(object.Key) || !w.selector.matchesObject(object) {
@@ -60,7 +60,8 @@ func (w objectEventWriter) writeEvent(event *fsm.Event) error {
 	return nil
 }
 
-// writeObject buffers an event for a stored object. It fails, which ends the watch, if the client's format can represent only lists.
+// writeObject buffers an event for a stored object. It fails if the client has asked for a format that exists only for lists, such as
+// PartialObjectMetadataList. That ends the watch.
 func (w objectEventWriter) writeObject(event string, stored *fsm.Object) error {
 	if err := w.format.Check(false); err != nil {
 		return err

@@ -45,12 +45,12 @@ func (n namespaceState) objectAt(name string, revision uint64) *fsm.Object {
 }
 
 func (w *namespaceEventWriter) writeState(state *fsm.State) error {
-	if err := w.throttle.step(); err != nil {
+	if err := w.throttle.beforeItem(); err != nil {
 		return err
 	}
 	w.loadNamespaces(state)
 	for _, name := range w.server.namespaceNames(state) {
-		if err := w.throttle.step(); err != nil {
+		if err := w.throttle.beforeItem(); err != nil {
 			return err
 		}
 		object := namespaceObject(state, name)
@@ -123,8 +123,10 @@ func (w *namespaceEventWriter) writeChange(previous, next *fsm.Object, revision 
 	matchedBefore, matches := previous != nil && w.selector.matchesNamespace(previous), next != nil && w.selector.matchesNamespace(next)
 	switch {
 	case matchedBefore && matches && decide.IsImplied(next):
-		// The Namespace object was deleted, but the namespace still exists because an object was just created in it. Send DELETED, for clients that wait for
-		// the deletion, and then ADDED. DELETED carries revision-1, so that a watch that resumes from it gets both events again instead of missing ADDED.
+		// The Namespace object was deleted, but the namespace still exists implicitly, because an object was just created in it. Send DELETED, for
+		// clients that wait for the deletion, and then ADDED.
+		//
+		// Give DELETED the previous revision. A client that disconnects between the two events then gets both again, and does not miss ADDED.
 		if err := w.writeObject(media.EventDeleted, withRevision(previous, revision-1)); err != nil {
 			return err
 		}

@@ -91,7 +91,7 @@ func TestAWatchOfOneObjectDoesNotReadTheChangesOfOthers(t *testing.T) {
 		store.change(t, fsm.OpCreate, "ns", "b", nil)
 		w := newWatch(newServer(t, store), selector{namespace: "ns", name: "a"}, store.change(t, fsm.OpCreate, "ns", "a", nil), time.Hour)
 		w.out, w.throttle.ctx = out, t.Context()
-		w.reader = w.server.watchDispatcher.Read(w.interest, w.startRevision, time.Now().Add(time.Hour), func() {})
+		w.reader = w.server.watchDispatcher.Read(w.watchedKeys, w.startRevision, time.Now().Add(time.Hour), func() {})
 		defer w.reader.Close()
 		for round := 1; round <= 2; round++ { // it resumes, and then falls behind
 			for i := range 4000 {
@@ -102,7 +102,7 @@ func TestAWatchOfOneObjectDoesNotReadTheChangesOfOthers(t *testing.T) {
 			}
 			require.NoError(t, w.catchUp())
 			assert.Len(t, out.events(t), round*own)
-			assert.Less(t, w.throttle.steps, 40)
+			assert.Less(t, w.throttle.processedItems, 40)
 			w.throttle.reset()
 		}
 	}

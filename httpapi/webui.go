@@ -11,7 +11,7 @@ import (
 // addUI registers the web UI's static files. They need no permission, because a browser cannot send a token until it has loaded the UI.
 func addUI(table *routes) {
 	for path, file := range ui.Files() {
-		table.addExactly(path, uiFileEndpoint(file))
+		table.addWithoutSlash(path, uiFileEndpoint(file))
 	}
 }
 

@@ -122,7 +122,7 @@ func deletedStatus(kind *decide.Kind, object *fsm.Object) *metav1.Status {
 	}
 }
 
-// changeAuthor describes who makes the change: the field manager, the time, and whether a Kubernetes cluster forwarded it or garbage-collects the object.
+// changeAuthor describes the circumstances of a change: its field manager, its time, and whether a Kubernetes cluster is involved (see decide.Origin).
 func (s *server) changeAuthor(q *request, manager string) decide.By {
 	author := decide.By{Manager: manager, Now: wallclock.Now()}
 	switch {

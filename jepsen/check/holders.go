@@ -211,7 +211,7 @@ func (j *holdersJudge) whyIdle(w *history.Window) string {
 	case holding < j.Electors:
 		return fmt.Sprintf("started while only %d of %d electors held their Leases", holding, j.Electors)
 	case !met:
-		return "hit a node that was serving no elector (counting only leader-election clients that use client-go's default timing)"
+		return "hit a node to which no leader-election client with client-go's default timing was connected"
 	}
 	return ""
 }

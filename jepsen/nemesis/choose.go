@@ -72,7 +72,7 @@ func claimOne(a *attack) error {
 			return nil
 		}
 	}
-	return errors.New("no node is available: only a fixed minority of the nodes may lose data, and each of them already has another fault")
+	return errors.New("this fault was skipped: it may destroy data only on a fixed minority of the nodes, and those all have another fault")
 }
 
 // claimAll chooses all nodes, unless another fault is damaging the files of one.

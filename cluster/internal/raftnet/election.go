@@ -14,7 +14,7 @@ import (
 var (
 	errElecting   = errors.New("an election is in progress")
 	errNotVoter   = errors.New("this node is not a voter")
-	errLogChanged = errors.New("this node's log has changed since its pre-vote")
+	errLogChanged = errors.New("not requesting votes, because this node's log has changed since its pre-vote")
 )
 
 // busyTerm is the term of a pre-vote request that only says "I am storing a term or a vote". Older versions reject it as stale.

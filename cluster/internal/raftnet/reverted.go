@@ -29,7 +29,7 @@ var (
 	errLeaderLacks  = errors.New("the leader lacks an entry of its own term")
 	errEntryDiffers = errors.New("the leader and a follower have different entries, as after a leader was reverted to a VM snapshot")
 	errOwnEntry     = errors.New("this follower has a log entry that conflicts with the leader's, and is about to exit")
-	errStillLeads   = errors.New("the receiver of the append is still a leader and has not stepped down yet")
+	errStillLeads   = errors.New("the AppendEntries request went to a node that has not yet stepped down as leader")
 )
 
 // disputeTimeouts is how many election timeouts a follower needs to give up its leader and elect another.

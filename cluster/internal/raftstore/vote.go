@@ -45,7 +45,7 @@ func (s *voteStore) Set(key, value []byte) error {
 	s.held = nil // also if the write fails: raft then starts again with the term
 	s.mu.Unlock()
 	if held == nil {
-		return errors.New("internal error while storing a Raft vote: the candidate was set before the vote's term")
+		return errors.New("internal error: Raft stored the candidate of a vote before it stored the vote's term")
 	}
 	return s.StableStore.Set([]byte(keyVote), encodeVote(*held, value))
 }

@@ -56,25 +56,25 @@ func (g Generation) mayReplace(id string) bool {
 	return slices.Contains(g.Replaces, id) || slices.Contains(g.Replaces, Unidentified)
 }
 
-// Standing is the strength of the evidence that a restored or recovered cluster is the real replacement of its source, and not a test copy.
-type Standing int
+// Evidence is the strength of the evidence that a restored or recovered cluster is the real replacement of its source, and not a test copy.
+type Evidence int
 
 const (
-	Elsewhere  Standing = iota // no evidence: the cluster runs at a different address, or was forced to start on a host without data
-	Unopposed                  // weak evidence: the cluster was restored on a host without data, and found no working cluster
-	InOwnPlace                 // strong evidence: a member runs at the peer address that the old data records for the restored node
+	NoEvidence     Evidence = iota // no evidence: the cluster runs at a different address, or was forced to start on a host without data
+	WeakEvidence                   // weak evidence: the cluster was restored on a host without data, and found no working cluster
+	StrongEvidence                 // strong evidence: a member runs at the peer address that the old data records for the restored node
 )
 
 // Claims reports whether g must treat the node at a former member's address as that member without its volume (see Claim). It never
 // claims a cluster that it replaces: that one may be production, and must find its successor by itself.
-func (g Generation) Claims(other Generation, standing Standing) bool {
+func (g Generation) Claims(other Generation, evidence Evidence) bool {
 	switch {
-	case standing == Elsewhere, other.Since != 0, len(other.Replaces) > 0:
+	case evidence == NoEvidence, other.Since != 0, len(other.Replaces) > 0:
 		return false
 	case other.Cluster == "":
 		return true
 	}
-	return other.Cluster != g.Cluster && !g.names(other) && (standing == InOwnPlace || !g.mayReplace(other.Cluster))
+	return other.Cluster != g.Cluster && !g.names(other) && (evidence == StrongEvidence || !g.mayReplace(other.Cluster))
 }
 
 // Precedence says whether a restored node may start a cluster alone. If the operator has restored on several hosts, only one may. None

@@ -175,9 +175,9 @@ func TestARecoveredClusterClaimsOnlyNodesThatCannotBeProduction(t *testing.T) {
 		"an empty node, origin unknown": {Unidentified, Generation{}, true},
 	} {
 		g := Generation{Cluster: "own", Replaces: []string{c.replaces}}
-		assert.Equal(t, c.want, g.Claims(c.other, Unopposed), name)
-		assert.Equal(t, c.want || c.replaces == Unidentified, g.Claims(c.other, InOwnPlace), name)
-		assert.False(t, g.Claims(c.other, Elsewhere), name)
+		assert.Equal(t, c.want, g.Claims(c.other, WeakEvidence), name)
+		assert.Equal(t, c.want || c.replaces == Unidentified, g.Claims(c.other, StrongEvidence), name)
+		assert.False(t, g.Claims(c.other, NoEvidence), name)
 	}
 }
 

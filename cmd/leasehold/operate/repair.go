@@ -64,7 +64,7 @@ stopped node's host, with --config, --abandon-recovery and a kubeconfig.
 
 With --check, the command changes nothing, and exits with 0 only if a repair is needed and possible.
 
-With --check and --config, the node may be running. In that case, the command checks only whether the node can join the new cluster.
+With --check and --config, the node does not have to be stopped. If it is running, the command checks only whether it can join the new cluster.
 
 With --check and --abandon-recovery, the command checks whether you can abandon the recovery from this host. The check fails if the new
 cluster runs on another host, or if this node is running in a cluster with other members.`,

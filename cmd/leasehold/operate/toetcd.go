@@ -36,8 +36,8 @@ Stop all kube-apiservers first. To roll back without downtime, use "leasehold mo
 The objects get new resourceVersions from etcd. If those are lower than Leasehold's, restart every client that watches Leases, or it will
 receive no more events.
 
-Add --lease-candidates if kube-apiserver stored LeaseCandidates in Leasehold too. Without this flag, no LeaseCandidate is deleted
-from etcd, and a LeaseCandidate is copied only if its resourceVersion in the backup is above etcd's current revision.` + staticPodHelp,
+If kube-apiserver stored LeaseCandidates in Leasehold too, add --lease-candidates to copy and prune them like Leases. Without the flag,
+the command copies only the LeaseCandidates that are newer than everything in etcd, and deletes none.` + staticPodHelp,
 		Example: `  # Replace the Leases of a kubeadm cluster with those of a backup
   leasehold snapshot to-etcd leases.backup --prune \
 ` + etcdFlagsExample,
@@ -102,7 +102,7 @@ func copyToEtcd(ctx context.Context, out io.Writer, client *etcdClient, state *f
 		changes = append(changes, diff.deletes...)
 	}
 	if err := writeAll(ctx, client, changes); err != nil {
-		return fmt.Errorf("%w\nThe backup may have been only partly written. To finish, run the command again", err)
+		return fmt.Errorf("%w\nSome objects may not have been copied to etcd. To finish, run the command again", err)
 	}
 	fmt.Fprintf(out, "wrote %d objects to etcd; %d were already up to date\n", len(diff.puts), diff.equal)
 	if scope.prune {

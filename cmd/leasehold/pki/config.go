@@ -89,7 +89,7 @@ On a terminal, the command asks for confirmation if the change removes a permiss
 	flags.BoolVar(&d.Yes, "yes", false, "do not ask for confirmation if the change removes a permission")
 	flags.StringArrayVar(&d.Unrevoke, "unrevoke", nil, "user, node ID or certificate fingerprint that this command is allowed to remove from the hosts' revocation lists")
 	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host; checking the new files on a host may take 3 times as long, and installing them 12 times as long")
-	flags.StringVar(&d.Only, "only", "", `set to "certificates" to install only the nodes' renewed certificates; a host that rejects them does not block the other hosts`)
+	flags.StringVar(&d.Only, "only", "", `set to "certificates" to install only the nodes' renewed certificates; they are then installed on each host that accepts them, even if another host rejects them`)
 	flags.StringVar(&d.Remove, "remove", "", "ID of a node to remove from the cluster; cluster.yaml must mark it as retired (used by the scripts that \"leasehold init\" writes)")
 	flags.StringArrayVar(&d.Add, "add", nil, "ID of a new node to install and start after the other nodes are updated (used by the scripts that \"leasehold init\" writes)")
 	return command

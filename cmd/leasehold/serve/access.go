@@ -129,8 +129,8 @@ func (ac *accessControl) loadManifests(path string, files []reload.File) error {
 			return err
 		}
 	}
-	// Fail if --rbac-path is a single file with no RBAC objects that must first be rendered by a tool such as Kustomize. In a directory, such
-	// a file only causes a warning, because a kustomization.yaml may remain after the last manifest was deleted.
+	// Fail if --rbac-path is a single file that is only input for a tool such as Kustomize, and has no RBAC objects itself. In a directory, such a
+	// file only causes a warning, because a kustomization.yaml may remain after the last manifest was deleted.
 	if unrendered := manifests.Unmade(); manifests.Count() == 0 && len(unrendered) > 0 && files[0].Path == path {
 		return errors.New(unrendered[0])
 	}

@@ -25,7 +25,8 @@ const (
 	// clientRetention is how long a user is remembered after its last request. It is long enough for a job that runs weekly.
 	clientRetention = 8 * 24 * time.Hour
 
-	maxTrackedUsers        = 16384 // once half this many users are tracked, a new one is added only if its certificate is expiring or expired
+	// maxTrackedUsers limits the number of users. The second half of this capacity is reserved for users whose certificate is expiring or has expired.
+	maxTrackedUsers        = 16384
 	maxExpiringCertsListed = 100
 	maxClientNameBytes     = 256 // longer user names are truncated
 )

@@ -34,7 +34,7 @@ type settingsMonitor struct {
 	clocks        map[string]float64      // by member, seconds ahead; see clockAhead
 	lastKnown     map[string]nodeSettings // each other member's last successful response, by ID
 	peerCount     int                     // the number of other members in the last comparison
-	majorityKnown bool                    // see checkMajorityKnown
+	majorityKnown bool                    // see updateMajorityKnown
 	avoidReason   string                  // see reasonToAvoid
 	compared      chan struct{}           // nil, or closed by the next compare
 }
@@ -45,7 +45,7 @@ func (m *settingsMonitor) run(ctx context.Context, node *cluster.Node, own func(
 		ready := node.Ready() == nil
 		m.refresh(ctx, node, own)
 		if ready { // so it knows the current members
-			m.checkMajorityKnown()
+			m.updateMajorityKnown()
 			controllers.Pause(ctx, peerQueryInterval)
 			continue
 		}
@@ -144,7 +144,7 @@ func (m *settingsMonitor) fileAndClockDifferences() (differs map[string][]string
 
 var (
 	configDiffers = prometheus.NewDesc("leasehold_config_differs", "Number of members whose copy of a configuration file differs from this node's. The label is the file's flag, such as rbac-path.", []string{"flag"}, nil)
-	clockDiffers  = prometheus.NewDesc("leasehold_clock_difference_seconds", "Largest clock difference between this node and any other member. The true difference may be larger.", nil, nil)
+	clockDiffers  = prometheus.NewDesc("leasehold_clock_difference_seconds", "Lower bound for the largest clock difference between this node and any other member.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.

@@ -51,7 +51,8 @@ func (ac *accessControl) addDelegatedAuthorization(config Config) error {
 		Rights:     ac.localRBAC,
 		AllowedTTL: config.Authorization.AllowedTTL,
 		DeniedTTL:  config.Authorization.DeniedTTL,
-		MaxWaiting: max(1, config.MaxInFlight/4), // waiting reviews need their own limit, because authorization runs before MaxInFlight is enforced
+		// Limit the requests that wait for a SubjectAccessReview. MaxInFlight does not cover them, because it applies only after authorization.
+		MaxWaiting: max(1, config.MaxInFlight/4),
 		Answered:   ac.accessReviews.recordSuccess,
 		Failed: func(err error) {
 			ac.accessReviews.recordFailure(err)

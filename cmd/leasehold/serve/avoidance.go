@@ -10,9 +10,9 @@ import (
 
 // Reasons sent in httpapi.AvoidHeader, which asks load balancers to prefer other nodes. They give no details, because unauthenticated clients see them.
 const (
-	avoidStarting       = "starting"
-	avoidSettingsDiffer = "access settings differ"
-	avoidKeysMissing    = "issuer keys are missing"
+	avoidReasonStarting       = "starting"
+	avoidReasonSettingsDiffer = "access settings differ"
+	avoidReasonKeysMissing    = "issuer keys are missing"
 )
 
 // setAvoidHeader sets httpapi.AvoidHeader if this node may reject clients that the other members accept.
@@ -25,19 +25,19 @@ func (h *startupHandler) setAvoidHeader(header http.Header) {
 // avoidHeaderValue returns the reason why load balancers should avoid this node, or "" if there is none. A nil m means that the node is starting.
 func (m *settingsMonitor) avoidHeaderValue() string {
 	if m == nil {
-		return avoidStarting
+		return avoidReasonStarting
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.avoidReason == "" && !m.majorityKnown {
-		return avoidStarting
+		return avoidReasonStarting
 	}
 	return m.avoidReason
 }
 
-// checkMajorityKnown sets majorityKnown once this node knows the settings of a majority of the members, itself included. From then on, the
-// node never reports avoidStarting again. Call it only after comparing settings with the current members, so that peerCount is up to date.
-func (m *settingsMonitor) checkMajorityKnown() {
+// updateMajorityKnown sets majorityKnown once this node knows the settings of a majority of the members, itself included. From then on, the
+// node never reports avoidReasonStarting again. Call it only after comparing settings with the current members, so that peerCount is up to date.
+func (m *settingsMonitor) updateMajorityKnown() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.majorityKnown = m.majorityKnown || 2*(len(m.lastKnown)+1) > m.peerCount+1
@@ -50,12 +50,12 @@ func reasonToAvoid(id string, own nodeSettings, others map[string]nodeSettings) 
 	all[id] = own
 	for _, d := range differences(all) {
 		if largestGroup := d.Groups[0]; d.Access && 2*len(largestGroup) > len(all) && !slices.Contains(largestGroup, id) {
-			return avoidSettingsDiffer
+			return avoidReasonSettingsDiffer
 		}
 	}
 	for url, hasKeys := range own.IssuerKeys {
 		if !hasKeys && anyHasKeys(others, url) {
-			return avoidKeysMissing
+			return avoidReasonKeysMissing
 		}
 	}
 	return ""

@@ -13,7 +13,8 @@ const (
 	// handshakeQueueTimeout is how long a TLS handshake may be queued in the handshakeScheduler. Most clients give up after ten seconds, so
 	// completing an older handshake would waste CPU time.
 	handshakeQueueTimeout = 8 * time.Second
-	// A write of at least minCertificateWrite bytes is taken to contain the server's certificate, and ends throttling. A HelloRetryRequest is smaller.
+	// Throttling ends once the server has sent its certificate. The connection recognizes that write by its size, which is at least
+	// minCertificateWrite. The only earlier write, a HelloRetryRequest, is smaller.
 	minCertificateWrite = 256 // bytes
 )
 
@@ -38,10 +39,11 @@ func (l *handshakeListener) Accept() (net.Conn, error) {
 // It acquires the slot when a Read completes a TLS record and releases it at the next Read or Write, so a slow client cannot occupy a slot.
 type handshakeConn struct {
 	net.Conn
-	scheduler       *handshakeScheduler
-	slot            atomic.Pointer[handshakeSlot] // nil while this connection holds no slot
-	certificateSent bool                          // once set, throttling ends; no lock, as Read and Write are not concurrent before that
-	records         tlsRecordScanner              // finds the TLS record boundaries in the client's data, until certificateSent is set
+	scheduler *handshakeScheduler
+	slot      atomic.Pointer[handshakeSlot] // nil while this connection holds no slot
+	// certificateSent ends the throttling of this connection. It needs no lock, because Read and Write do not run concurrently until it is set.
+	certificateSent bool
+	records         tlsRecordScanner // finds the TLS record boundaries in the client's data, until certificateSent is set
 }
 
 func (c *handshakeConn) Read(p []byte) (int, error) {

@@ -19,14 +19,15 @@ const (
 	minCooldown    = 2 * time.Millisecond // shorter cooldowns are added up until they reach this value, because timers are imprecise
 	maxCooldown    = 50 * time.Millisecond
 
-	// maxFIFOWait is how long the oldest queued handshake keeps its priority. It exceeds a Raft election, so that an election alone does not reorder the queue.
+	// maxFIFOWait is how long the oldest queued handshake is still served with priority. It is longer than a Raft election, so that handshakes that
+	// queue up during an election keep their priority.
 	maxFIFOWait = handshakeQueueTimeout / 2
 
 	// A handshakeSource with this many queued handshakes counts as busy. The value is more than a single client opens at once.
 	busySourceWaiters = 16
-	// A busy source gets priority over another busy source only if its queue is shorter by more than a factor of smallSourceRatio. Two
-	// proxies with similar loads are therefore treated equally.
-	smallSourceRatio = 8
+	// shortQueueRatio decides between two busy sources. The one with the shorter queue gets priority only if the other queue is more than this many
+	// times as long. Two proxies with similar loads are therefore treated equally.
+	shortQueueRatio = 8
 
 	// barrierInterval is how long a slot is used for handshakes, including cooldowns, before it pauses for a Raft read barrier (see yieldToRaft).
 	barrierInterval = 25 * time.Millisecond
@@ -48,13 +49,13 @@ const (
 type handshakeScheduler struct {
 	barrier atomic.Pointer[func(context.Context) error] // performs a Raft read barrier; nil until the node is open
 
-	mu                sync.Mutex                     // guards the fields below
-	free              []*handshakeSlot               // slots that no handshake is using
-	waiting           list.List                      // the queued handshakes (*handshakeWaiter), oldest first
-	waitingBySource   map[handshakeSource]*list.List // the entries of waiting, grouped by source; empty lists are deleted
-	choseOldest       bool                           // the previous slot went to the oldest handshake
-	choseSmallSource  bool                           // the previous LIFO choice preferred the source with the fewest queued handshakes
-	minBarrierLatency time.Duration                  // fastest read barrier in this Raft term, an estimate of network latency; 0 if none yet
+	mu                 sync.Mutex                     // guards the fields below
+	free               []*handshakeSlot               // slots that no handshake is using
+	waiting            list.List                      // the queued handshakes (*handshakeWaiter), oldest first
+	waitingBySource    map[handshakeSource]*list.List // the entries of waiting, grouped by source; empty lists are deleted
+	choseOldest        bool                           // the previous slot went to the oldest handshake
+	choseShortestQueue bool                           // the previous slot for a new handshake went to the source with the shortest queue
+	minBarrierLatency  time.Duration                  // fastest read barrier in this Raft term, an estimate of network latency; 0 if none yet
 }
 
 // handshakeSlot permits one handshake at a time to use the CPU. Only the slot's current holder accesses its fields.
@@ -194,8 +195,8 @@ func (s *handshakeScheduler) next() *handshakeWaiter {
 		return oldest
 	}
 	chosen := s.waitingBySource[newestOf(&s.waiting).source]
-	if s.choseSmallSource = !s.choseSmallSource && chosen.Len() >= busySourceWaiters; s.choseSmallSource {
-		maxQueueLength := max(busySourceWaiters, chosen.Len()/smallSourceRatio)
+	if s.choseShortestQueue = !s.choseShortestQueue && chosen.Len() >= busySourceWaiters; s.choseShortestQueue {
+		maxQueueLength := max(busySourceWaiters, chosen.Len()/shortQueueRatio)
 		for _, other := range s.waitingBySource {
 			if other.Len() >= maxQueueLength {
 				continue

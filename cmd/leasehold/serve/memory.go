@@ -33,8 +33,8 @@ func newMemoryLimiter(logger hclog.Logger) *memoryLimiter {
 	return &memoryLimiter{limit: memory.Adopt(logger), logger: logger, shedLogLimit: rate.Sometimes{Interval: 10 * time.Second}, rejectLogLimit: rate.Sometimes{Interval: time.Minute}}
 }
 
-// configureAPI sets the API's limits, which are totals for all requests, to fractions of the memory limit. The fractions are tuned for 512 MiB.
-// Share(n, max) is 1/n of the memory limit, but at most max.
+// configureAPI sets each of the API's limits to a fraction of the node's memory limit. The fractions are tuned for a memory limit of 512 MiB.
+// m.limit.Share(n, max) returns 1/n of the memory limit, but at most max.
 func (m *memoryLimiter) configureAPI(apiConfig *httpapi.Config, node follow.Node) {
 	m.node, m.watchDispatcher = node, follow.New(node)
 	apiConfig.Follower = m.watchDispatcher
@@ -68,8 +68,8 @@ func (m *memoryLimiter) admit(r *http.Request, user string) bool {
 // run frees memory whenever the heap is near its limit, until ctx is canceled. configureAPI must be called first.
 func (m *memoryLimiter) run(ctx context.Context) {
 	m.limit.Run(ctx, func(liveBytes int64) {
-		// Disconnect only a user who holds at least minUserBytes. If memory other than objects and history takes over half the limit, clients are
-		// the likely cause, so lower that threshold.
+		// Normally, disconnect only a user who holds at least 1/32 of the memory limit. But if objects and watch history do not explain the heap's
+		// size, many clients together are the likely cause, so use a much lower threshold.
 		minUserBytes := int64(m.limit / 32)
 		if liveBytes-m.node.State().Bytes()-int64(m.node.History().Bytes()) > int64(m.limit/2) {
 			minUserBytes = int64(m.limit / 1024)

@@ -54,8 +54,10 @@ type rejection struct {
 	admin.Rejection
 	showInStatus  bool // set after minRejectionsToReport rejections, or at the first rejected update or throttled watch
 	warningLogged bool // the warning about this entry has been logged
-	// recovered is set when a request succeeds after a 401, and hides the entry. If another 401 follows, the user must have a second client
-	// with invalid credentials. multipleClients is then set, and successes no longer hide the entry.
+	// recovered is set when a request succeeds after a 401. It hides the entry from the status.
+	//
+	// If another 401 follows, the user evidently has two clients, one of them with invalid credentials. multipleClients is then set, and successful
+	// requests no longer hide the entry.
 	recovered, multipleClients bool
 }
 
@@ -87,7 +89,8 @@ func (t *rejectionTracker) recordResponse(r httpapi.LeaseResponse) {
 		return
 	case r.Code == http.StatusUnauthorized:
 		r.User = cmp.Or(r.User, t.lastKnownUser(r.Request))
-	case r.Code == http.StatusForbidden && !isListOrWatch: // record a 403, except for a list or watch: those clients fall back to polling
+	// Record a 403, but not for a list or watch: a client that may not list or watch falls back to polling, and still works.
+	case r.Code == http.StatusForbidden && !isListOrWatch:
 	case r.Code == http.StatusTooManyRequests:
 	default:
 		return
@@ -125,9 +128,10 @@ func (t *rejectionTracker) etcdHandshakeFailed(err error, cas *x509.CertPool) {
 	}
 }
 
-// add records a rejection. If reportNow is set, it is reported without waiting for minRejectionsToReport. When the user has too many entries, add
-// evicts those whose requests succeed again. Only a reportNow rejection may also evict an unreported entry. Otherwise a stream of new rejections
-// could evict every entry before it is reported.
+// add records a rejection. If reportNow is set, it is reported without waiting for minRejectionsToReport.
+//
+// If the user has too many entries, add evicts those whose requests succeed again. Entries that are not reported yet are evicted only to make room for
+// a reportNow rejection. Otherwise a stream of new rejections could evict every entry before it is reported.
 func (t *rejectionTracker) add(next admin.Rejection, reportNow bool) {
 	next.User, next.Last = truncateName(next.User), time.Now()
 	t.mu.Lock()

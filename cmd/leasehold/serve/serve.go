@@ -200,8 +200,10 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 	ports.scheduler.setReadBarrier(node.Barrier)
 	quotaNode := newQuotaEnforcingNode(node, config.QuotaBytes, dataVolume)
 	store := newDrainableStore(quotaNode)
-	// The next components are added before "node", so they stop after it: the status stays available until the node has closed, and a slow backup
-	// does not delay the leadership transfer. Do not return before "node" is added below, because nothing else would close the node.
+	// Components stop in reverse order. The next ones are added before the component "node", so that they stop after it. This keeps the status
+	// available until the node has closed, and keeps a slow backup from delaying the leadership transfer.
+	//
+	// Do not return until "node" has been added, or the node would never be closed.
 	components.add("member settings comparison", nodeStatus.start(ctx, node))
 	components.addWithStopTimeout(process.ReadGrace, "status socket", admin.ServeLocally(config.DataDir, nodeStatus.memberStatuses, logger))
 	backupMetrics, stopBackups := startBackups(ctx, store, node.ClusterID, node.Ancestry, &config, logger)
@@ -320,7 +322,8 @@ func newAPIHandler(store httpapi.Store, node *cluster.Node, raftElections *elect
 		Electing:      raftElections.inProgress,
 		Responded:     access.rejections.recordResponse,
 
-		Reauthenticator:     access.authenticator.Authenticator, // bypasses certificate usage tracking, which watch rechecks would distort
+		// Use the inner authenticator, so that the periodic rechecks of watches do not count as uses of a certificate.
+		Reauthenticator:     access.authenticator.Authenticator,
 		MaxWatchConnections: connections - connections/4,
 		ShardedListAndWatch: config.FeatureGates.enabled(gateShards),
 		CBOR:                config.FeatureGates.enabled(gateCBOR),

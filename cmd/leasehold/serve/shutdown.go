@@ -56,8 +56,8 @@ func drain(server *apiServer, stopEtcd func(), config Config, logger hclog.Logge
 		return
 	}
 	if config.ShutdownDelay > 0 {
-		// Start sending "Connection: close" after two health check intervals. By then the load balancer has seen that this node is not ready, so
-		// clients reconnect to other nodes, but it has not yet cut their existing connections.
+		// Wait two health check intervals before sending "Connection: close". By then the load balancer knows that this node is not ready, so clients
+		// that reconnect reach another node.
 		defer time.AfterFunc(2*cluster.TimingOf(config.ElectionTimeout).CheckEvery, func() { server.keepAliveDisabled.Store(true) }).Stop()
 		time.Sleep(config.ShutdownDelay)
 	}

@@ -73,7 +73,7 @@ func (t *tally) value(size int) {
 	case in.members > MaxElements:
 		t.err = exceeded("more than %d elements in one list", MaxElements)
 	case t.nested > MaxNested:
-		t.err = exceeded("too much deeply nested data: flatten or shrink the object. The limit is %d bytes; deeper nesting and longer keys make a value count as more bytes", MaxNested)
+		t.err = exceeded("too much deeply nested data: flatten or shrink the object. The limit is %d bytes, where deeply nested values and long keys count extra", MaxNested)
 	}
 }
 

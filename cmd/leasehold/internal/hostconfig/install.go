@@ -67,7 +67,7 @@ func (i *installer) open(path string) error {
 		return err
 	}
 	if len(own) < len(missing) || len(missing) > 0 && i.host.Node != i.next.Node {
-		return fmt.Errorf("neither the bundle nor this host has the private keys of node %s; create the bundle from the copy of the pki directory that has them", i.next.Node)
+		return fmt.Errorf("neither the bundle nor this host has the private keys of node %s; create the bundle from a pki directory that contains those keys", i.next.Node)
 	}
 	if err := errors.Join(i.next.Edit(own), i.compare()); err != nil {
 		return err

@@ -35,7 +35,7 @@ func (p *Pod) reviewSettling(ctx context.Context) {
 		return
 	}
 	if others := p.countOthers(ctx); others.endpoints == 0 && 2*others.settling >= others.all {
-		p.Logger.Info("no other Pod is ready, so this Pod is no longer waiting for DNS caches to expire before it reports ready")
+		p.Logger.Info("skipping the wait for DNS caches to expire, because no other Pod is ready to serve clients")
 		p.settledAt.Store(nil)
 	}
 }

@@ -65,7 +65,7 @@ func (d builder) addBundles(kind string, nodes ...Node) error {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
 		if kind == firstBundle && b.Format == bundle.FormatWithoutKeys {
-			return fmt.Errorf("nothing was changed, because %s lacks the private keys of node %s; use the copy of that directory that has them", d.Place.Dir, node.ID)
+			return fmt.Errorf("nothing was changed, because %s lacks the private keys of node %s; use another copy of that directory, one that contains those keys", d.Place.Dir, node.ID)
 		}
 		if d.Check != nil {
 			warnings, err := b.Check(d.Check)

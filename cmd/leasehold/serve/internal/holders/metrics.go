@@ -30,11 +30,11 @@ const (
 
 var (
 	takeoversDesc = prometheus.NewDesc("leasehold_lease_recent_takeovers",
-		"Takeovers of a Lease in the last 30 minutes, capped at 50. A takeover is a holder change without a release. Failed 'leasehold lock' commands also count. Lists up to 20 Leases with a count of 3 or more. If more than 20 Leases reach 3, the minimum rises to 5. Servers' identity Leases are never listed.",
+		"How often, in the last 30 minutes, a Lease changed holder without a release, or a 'leasehold lock' command on it failed. The value is capped at 50. At most 20 Leases are reported: those with a value of at least 3, or at least 5 if there are too many. Servers' identity Leases are not reported.",
 		[]string{"lease"}, nil)
 	expiredDesc = prometheus.NewDesc("leasehold_recently_expired_leases",
 		"Leases that expired in the last 10 minutes. Counts only those that are still expired or were taken over by another holder.", nil, nil)
-	activeDesc = prometheus.NewDesc("leasehold_active_leases", "Leases that are held and have not expired, plus any others that leasehold_recently_expired_leases counts.", nil, nil)
+	activeDesc = prometheus.NewDesc("leasehold_active_leases", "Leases that are currently held, plus those that expired recently (see leasehold_recently_expired_leases).", nil, nil)
 )
 
 // Metrics is the prometheus.Collector of a Monitor.

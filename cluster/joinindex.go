@@ -11,26 +11,26 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 )
 
-// A node that has just joined replays the log from the start, and Raft acts on each configuration in it. An early configuration may list a
-// former member with the same ID as a voter, or even as the only voter. So the leader's response to the join contains an admission index:
-// until the new node's log reaches that index, the node does not stand for election and is not promoted.
+// A node that has just joined replays the log from the start, and Raft acts on each configuration in it. An early configuration may list a former
+// member with the same ID as a voter, or even as the only voter. The new node must not act as that voter. So the leader tells it its join index, the
+// log index at which it joined. Until its log reaches that index, the new node does not stand for election and is not promoted.
 
 // infiniteElectionTimeout never expires in practice. hashicorp/raft has no other way to keep a voter from starting an election.
 const infiniteElectionTimeout = 10 * 365 * 24 * time.Hour
 
-// storeAdmissionIndex persists the log index that this node must reach before it may stand for election. 0 lifts the restriction.
-func (n *Node) storeAdmissionIndex(index uint64) error {
-	if index == n.admissionIndex.Load() {
+// storeJoinIndex persists the log index that this node must reach before it may stand for election. 0 lifts the restriction.
+func (n *Node) storeJoinIndex(index uint64) error {
+	if index == n.joinIndex.Load() {
 		return nil
 	}
 	if err := n.stores.Stable.Set([]byte(raftstore.KeyAdmission), binary.BigEndian.AppendUint64(nil, index)); err != nil {
 		return err
 	}
-	n.admissionIndex.Store(index)
+	n.joinIndex.Store(index)
 	return nil
 }
 
-func (n *Node) loadAdmissionIndex() error {
+func (n *Node) loadJoinIndex() error {
 	data, err := n.stores.Stable.Get([]byte(raftstore.KeyAdmission))
 	switch {
 	case raftstore.NotFound(err), err == nil && len(data) == 0:
@@ -40,16 +40,16 @@ func (n *Node) loadAdmissionIndex() error {
 	case len(data) != 8:
 		return fmt.Errorf("invalid %s in the stable store: %d bytes instead of 8", raftstore.KeyAdmission, len(data))
 	}
-	n.admissionIndex.Store(binary.BigEndian.Uint64(data))
+	n.joinIndex.Store(binary.BigEndian.Uint64(data))
 	return nil
 }
 
-// awaitAdmission waits until the log of a newly joined node reaches its admission index, and then lets the node stand for election.
-func (n *Node) awaitAdmission(ctx context.Context, r *raft.Raft) error {
-	if n.admissionIndex.Load() == 0 {
+// awaitJoinIndex waits until the log of a newly joined node reaches its join index, and then lets the node stand for election.
+func (n *Node) awaitJoinIndex(ctx context.Context, r *raft.Raft) error {
+	if n.joinIndex.Load() == 0 {
 		return nil
 	}
-	for r.LastIndex() < n.admissionIndex.Load() {
+	for r.LastIndex() < n.joinIndex.Load() {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -62,5 +62,5 @@ func (n *Node) awaitAdmission(ctx context.Context, r *raft.Raft) error {
 	if err != nil {
 		return err
 	}
-	return n.storeAdmissionIndex(0)
+	return n.storeJoinIndex(0)
 }
