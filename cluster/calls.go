@@ -30,8 +30,9 @@ const (
 // peerClient sends this node's RPCs to its peers.
 type peerClient struct{ *rpc.Client }
 
-// newPeerClient returns the RPC client. When an RPC times out, the client closes the connection as hung, unless the connection is younger than
-// 2*Timing.Call. This minimum age exceeds the RPC timeout, so an RPC that was sent on an earlier connection cannot close a new one.
+// newPeerClient returns the RPC client. When an RPC times out, the client closes the connection as hung, unless the connection has recently received
+// data or is younger than 2*Timing.Call. This minimum age exceeds the RPC timeout, so an RPC that was sent on an earlier connection cannot close a new
+// one.
 func newPeerClient(n *Node) *peerClient {
 	return &peerClient{rpc.NewClient(n.ctx, helloExchanger{n}, 2*n.timing.Call, n.timing.Call/2)}
 }

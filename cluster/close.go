@@ -42,7 +42,7 @@ func (n *Node) shutdown() error {
 
 	n.stop()                                        // cancels n.ctx, which stops most goroutines
 	n.runRaftGroup.Wait()                           // after this, no goroutine starts Raft or does the leader's work
-	n.committer.Drain(2 * n.config.ElectionTimeout) // before stopRaft, because a stopped Raft never completes pending entries
+	n.committer.Drain(2 * n.config.ElectionTimeout) // before stopRaft, which would fail or abandon the pending entries
 	_ = n.config.Listener.Close()                   // accept no more RPCs
 	if n.config.JoinListener != nil {
 		_ = n.config.JoinListener.Close()
@@ -59,7 +59,7 @@ func (n *Node) shutdown() error {
 		closeStores = n.stores.CloseInUse
 	}
 	n.tasks.Wait()      // after stopRaft, because tasks may be blocked on Raft
-	n.committer.Close() // stops waiting for pending entries, which the stopped Raft will never complete
+	n.committer.Close() // stops waiting for any entries that the stopped Raft has abandoned
 	n.proposer.Stop()   // fails the remaining proposals, which can no longer get a result
 	collectErr(closeStores())
 	if n.config.Release != nil {

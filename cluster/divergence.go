@@ -41,8 +41,8 @@ func (n *Node) fullCommittedLog() lineage.History {
 	return h
 }
 
-// compareCommittedLogs reports whether a peer's committed log conflicts with this node's. On a conflict, it disconnects the peer. It reconnects the
-// peer once the logs match again.
+// compareCommittedLogs reports whether a peer's committed log conflicts with this node's, according to either node. On a conflict, it disconnects the
+// peer. It reconnects the peer once the logs match again.
 //
 // Normally only one side of a conflict has a majority. But if some members were reverted to disk images from before a membership change, the two sides
 // have different voters, and both may have a leader. In that case, this node suspends serving unless its side has more voters.

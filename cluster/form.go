@@ -133,7 +133,7 @@ func (n *Node) blockIfRivalFound(ctx context.Context, format string) error {
 // confirmWiped checks one peer's claim that this node's ID is registered with a different data directory. It returns ErrWiped if a quorum
 // confirms the claim, and a retryable error if not.
 func (n *Node) confirmWiped(ctx context.Context, rejection error) error {
-	// Without JoinDial, the members never change, so the peer cannot be out of date and its report is enough.
+	// Without JoinDial, no member is ever replaced, so the peer cannot be out of date and its report is enough.
 	if n.config.JoinDial == nil {
 		return ErrWiped
 	}

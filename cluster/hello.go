@@ -194,8 +194,8 @@ func (f *bootstrapRecord) known() map[string]string {
 	return f.dataDirIDs
 }
 
-// saveClusterHintForRepair is called when a node without data learns that it is a member of another node's cluster. It saves that other node's IDs in
-// datadir.MembersFile, unless the file exists. `leasehold repair` uses the file to find out which cluster the otherwise empty data directory belongs
+// saveClusterHintForRepair is called when another node rejects this node's data directory or blocks its bootstrap. It saves that other node's IDs in
+// datadir.MembersFile, unless the file exists. `leasehold repair` uses the file to find out which cluster an otherwise empty data directory belongs
 // to.
 func (n *Node) saveClusterHintForRepair(memberID, dataDirID string) {
 	if n.config.Dir == "" || dataDirID == "" || durable.Exists(filepath.Join(n.config.Dir, datadir.MembersFile)) {

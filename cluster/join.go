@@ -63,8 +63,8 @@ func (n *Node) joinCluster(ctx context.Context) error {
 // requestJoin asks the node at address to add this node to its cluster.
 //
 // A request that times out may still succeed. If this node then joined a second cluster, the first cluster would overwrite its data. To prevent that,
-// this node first sends a dry run (purposeCheckJoin). If that passes, it persists Config.Join, sends the real request, and never tries other
-// addresses.
+// this node first sends a dry run (purposeCheckJoin). If that passes, it persists Config.Join before it sends the real request, and from then on uses
+// only the addresses in that list.
 func (n *Node) requestJoin(ctx context.Context, address string) (response, error) {
 	if n.joinAddressesStored {
 		return n.sendQuery(ctx, address, n.newQuery(purposeJoin))

@@ -12,8 +12,8 @@ import (
 )
 
 // A node that has just joined replays the log from the start, and Raft acts on each configuration in it. An early configuration may list a former
-// member with the same ID as a voter, or even as the only voter. The new node must not act as that voter. So the leader tells it its join index, the
-// log index at which it joined. Until its log reaches that index, the new node does not stand for election and is not promoted.
+// member with the same ID as a voter, or even as the only voter. The new node must not act as that voter. So the leader sends it a join index: the
+// leader's applied index when it accepted the join. Until its log reaches that index, the new node does not stand for election and is not promoted.
 
 // infiniteElectionTimeout never expires in practice. hashicorp/raft has no other way to keep a voter from starting an election.
 const infiniteElectionTimeout = 10 * 365 * 24 * time.Hour

@@ -87,9 +87,9 @@ func (p *prober) contactMember(ctx context.Context, id string) {
 	}
 }
 
-// verifyProcess checks an incoming connection that claims to be from the member with the given ID. It probes that member's known address. It rejects
-// the caller if another process responds there with the same data directory ID, because the caller then runs on a copy. It also rejects a caller whose
-// log conflicts with this node's.
+// verifyProcess checks an incoming connection that claims to be from the member with the given ID. If the caller is a process that this node has not
+// seen before, it probes that member's known address. It rejects the caller if another process responds there with the same data directory ID, because
+// the caller then runs on a copy. It also rejects a caller whose log conflicts with this node's.
 //
 // If the caller gives up during the probe, the result is kept for its next connection.
 func (p *prober) verifyProcess(id string, caller peerport.Introduction) error {

@@ -109,8 +109,8 @@ type response struct {
 	StartedAt     int64         `json:"started,omitempty"`    // start time of a restored or recovered single-node cluster, in Unix microseconds
 	ReplacedBy    string        `json:"replacedBy,omitempty"` // ID of the cluster that has replaced the responder's, if any
 	Reverted      bool          `json:"reverted,omitempty"`   // the responder has lost log entries that it wrote as leader, as after a VM snapshot revert
-	// SuspendsIfContacted is true if the responder bootstrapped an empty single-node cluster. It stops serving when another cluster contacts it and
-	// calls it a member.
+	// SuspendsIfContacted is true if the responder bootstrapped a cluster alone, without restored data, and is still its only member. It stops serving
+	// when another cluster contacts it and calls it a member.
 	SuspendsIfContacted bool   `json:"suspends,omitempty"`
 	RevocationReason    string `json:"revoked,omitempty"` // why the responder considers the sender's certificate revoked; empty if it does not
 

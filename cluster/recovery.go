@@ -37,7 +37,8 @@ type Recovery struct {
 	Abandon bool
 	// Members, if set, is the member list of the old cluster. With Abandon, Rejoin uses it to check that the cluster it finds is the intended one.
 	Members []MemberStatus
-	// Check makes Rejoin a dry run, which changes nothing and also works while the node is running.
+	// Check makes Rejoin a dry run. If the node is running, the dry run does not read the data directory, and takes peer addresses only from the field
+	// Node.
 	Check bool
 }
 
@@ -78,8 +79,10 @@ func (r Recovery) salvage(dir string) (datadir.Contents, error) {
 // mustProbeOldClusterAtStart reports whether a node recovered into an empty directory must verify at its first start that the old cluster is not serving.
 func (r Recovery) mustProbeOldClusterAtStart() bool { return len(r.Node.Initial) == 1 && !r.Force }
 
-// FromBackup prepares a new cluster from a backup. If r.InPlace or r.Node.Join is set, the new cluster replaces the old one: the old nodes stop
-// serving when they contact it. If neither is set, the two clusters are independent. Errors that r.Force can override wrap ErrRefused.
+// FromBackup prepares a new cluster from a backup. Errors that r.Force can override wrap ErrRefused.
+//
+// If r.InPlace is set, the new cluster replaces the old one: the old nodes stop serving when they contact it. The same holds for an unforced restore
+// of a single node with r.Node.Join set. In all other cases, the two clusters are independent.
 func (r Recovery) FromBackup(ctx context.Context, state *fsm.State, manifest backup.Manifest) (RecoveryResult, error) {
 	if !r.InPlace {
 		var o recoveryOrigin
@@ -184,7 +187,7 @@ func (r Recovery) prepareInPlace(ctx context.Context, state *fsm.State, manifest
 	}
 	o.Replaces = trust.Ancestry(replacedClusters...)
 	for _, other := range survey.responses {
-		// Record each responder's cluster as replaced, so that its nodes stop when they contact the new cluster. Skip the empty single-node cluster of
+		// Record each responder's cluster as replaced, so that its nodes stop when they contact the new cluster. Skip the single-node cluster of
 		// a wiped member, which never contacts anyone. probeFormerMembers makes such a node stop serving.
 		if highestRevision = max(highestRevision, other.Revision); !o.looksLikeWipedMember(other.response, o.OldAddress) {
 			replacedClusters = append(replacedClusters, trust.Generation{Replaces: []string{other.Cluster}})
@@ -285,8 +288,11 @@ func (r Recovery) chooseRevision(state *fsm.State, highestRevision uint64, backu
 // Rejoin moves a node's data aside, and prepares the node to join the restored or recovered cluster that has replaced its own. The directory may be
 // corrupt, and may be empty if dataLost is true.
 //
-// If no such cluster has a quorum and would accept the node, the error wraps ErrRefused, and the caller may try a Repair instead. If a Repair would be
-// wrong too, the error also wraps ErrSound. A Repair is wrong if the node's cluster was replaced or is itself a replacement, or if r.Abandon is set.
+// If no such cluster has a quorum and would accept the node, the error wraps ErrRefused, and the caller may try a Repair instead. In three cases a
+// Repair would be wrong too, and the error also wraps ErrSound:
+//   - The data records that its cluster was replaced.
+//   - The data is from a restore or recovery, and starting from it could stop another cluster or compete with it.
+//   - r.Abandon is set, and the node has a recovery that cannot be abandoned.
 func (r Recovery) Rejoin(ctx context.Context, dataLost bool) (movedTo string, err error) {
 	if dataLost && !r.Check {
 		if err := durable.MkdirAll(r.Node.Dir, 0o700); err != nil {

@@ -160,8 +160,8 @@ func (n *Node) transferToFaster(ctx context.Context, fasterVoters []raft.ServerI
 }
 
 // muteWhileHung is called when a disk operation starts or stops hanging. During the hang, this node sends no Raft traffic, so that the others elect a
-// new leader. If it is the leader and a majority of the voters have its whole log, it also asks one of them to take over, which saves an election
-// timeout.
+// new leader. A leader also asks a follower to take over, which saves an election timeout. It does so only if the followers that have its whole log
+// form a majority without it.
 func (n *Node) muteWhileHung(hangs bool) {
 	n.transport.Mute(hangs)
 	if !hangs || !n.isLeaderWithPeers() {

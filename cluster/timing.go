@@ -26,8 +26,8 @@ type Timing struct {
 
 	// SlowSync is the duration above which a log write counts as slow.
 	SlowSync time.Duration
-	// Stall is the limit for the total duration of consecutive slow log writes. The limit for a single fsync is 1.2*Stall. Beyond either limit, the
-	// node reports not ready and transfers leadership.
+	// Stall is the limit for the total duration of recent slow log writes. Beyond it, the node reports not ready and transfers leadership, provided
+	// that a majority of the voters have faster disks. A single fsync counts as hung after 1.2*Stall.
 	//
 	// Stall is short enough that the next leader can still complete most waiting client requests before their deadline.
 	Stall time.Duration

@@ -245,7 +245,8 @@ func (b *batch) delete(id string, current *Object, command *Command) {
 // so that all members discard the same events.
 func (b *batch) applyCompact(command *Command) {
 	if command.HistoryBytes > 0 {
-		// Enforce the old limit first. A member whose batch ended just before this command has done so, and all members must discard the same events.
+		// The size limit is enforced at the end of each batch, and members batch the log differently. Enforce the old limit before changing it, so
+		// that all members discard the same events.
 		b.next.window.compactToSize(b.next.historyLimit)
 		b.next.historyLimit = command.HistoryBytes
 		b.next.window.compactToSize(b.next.historyLimit)

@@ -97,7 +97,7 @@ const (
 	Missing  Outcome = 3 // update, delete: the key does not exist
 	Conflict Outcome = 4 // update, delete: the preconditions in Expect are not met
 	Ended    Outcome = 5 // the session is unknown or has ended: not applied now, but an earlier attempt may have been
-	Stale    Outcome = 6 // the command is a late duplicate whose result is no longer cached: not applied now, but an earlier attempt may have been
+	Stale    Outcome = 6 // Seq is too old, or another command has used it (see SetNonce): not applied now, but an earlier attempt may have been
 	Early    Outcome = 7 // the command requires a feature level that the cluster has not reached
 	Moved    Outcome = 8 // create, update, delete: this store is read-only because of a migration from or to etcd
 )

@@ -111,6 +111,7 @@ func (v *view) appendLevelFields(dst []byte) []byte {
 	return dst
 }
 
+// readLevelFields decodes the output of appendLevelFields: the feature level and the member configurations.
 func (v *view) readLevelFields(c *cursor) {
 	v.level = c.uvarint()
 	for range c.uvarint() {

@@ -77,8 +77,8 @@ type Config struct {
 
 	// Electing reports whether a Raft election is in progress. Nil means false.
 	//
-	// A node that is not ready normally sends its clients to other nodes. During an election no node is ready, so it instead lets requests wait until
-	// their deadline, keeps its connections open, and sets ElectionHeader.
+	// A node that is not ready normally sends its clients to other nodes. During an election those could not serve them either, so it instead lets
+	// requests wait until their deadline, keeps its connections open, and sets ElectionHeader.
 	Electing func() bool
 
 	// Admit is called for each authenticated request except health checks. It reports whether the request's connection may stay open. If

@@ -106,8 +106,8 @@ func (s *server) insert(q *request, dryRun bool, decision *decide.Next) (*respon
 
 // admitCreate runs the kind's own admission check, and rejects creating an object in a terminating namespace.
 //
-// The local state may be stale, so a rejection is first confirmed with a linearizable read. Wrongly accepting an object is harmless, because it is
-// deleted with the rest of the namespace.
+// The local state may be stale, so it confirms with a linearizable read that the namespace is terminating. Wrongly accepting an object is harmless,
+// because it is deleted with the rest of the namespace.
 func (s *server) admitCreate(q *request, next object.Object) error {
 	if q.kind.Admit != nil {
 		if err := q.kind.Admit(s.store.State(), next); err != nil {

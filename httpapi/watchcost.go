@@ -12,8 +12,8 @@ const (
 	maxUnthrottledItems = 1024
 	// A CPU seat is a turn to use the CPU. watchSeatsPerCPU is how many seats watches share per CPU. It is above 1 because a watch often waits for I/O.
 	watchSeatsPerCPU = 4
-	// largeEventCPUSeats is how many CPU seats a watch must hold to encode a large event. It is 1.5 times watchSeatsPerCPU, so that such watches
-	// together use at most two thirds of the CPUs.
+	// largeEventCPUSeats is how many CPU seats a watch must hold to encode a large event. It is 1.5 times watchSeatsPerCPU, so that on a large host
+	// such watches together use about two thirds of the CPUs.
 	largeEventCPUSeats = 6
 )
 

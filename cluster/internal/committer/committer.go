@@ -302,7 +302,7 @@ func resultsOf(d dispatched) ([]fsm.Result, error) {
 	count := d.count()
 	results, ok := d.future.Response().([]fsm.Result)
 	if !ok || len(results) != count {
-		return nil, fmt.Errorf("%w: the state machine returned %T for %d commands", rpc.ErrUncertain, d.future.Response(), count)
+		return nil, fmt.Errorf("%w: internal error: the state machine returned a %T that does not have one result for each of the %d commands", rpc.ErrUncertain, d.future.Response(), count)
 	}
 	return results, nil
 }

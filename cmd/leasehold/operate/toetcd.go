@@ -36,8 +36,8 @@ Stop all kube-apiservers first. To roll back without downtime, use "leasehold mo
 The objects get new resourceVersions from etcd. If those are lower than Leasehold's, restart every client that watches Leases, or it will
 receive no more events.
 
-If kube-apiserver stored LeaseCandidates in Leasehold too, add --lease-candidates to copy and prune them like Leases. Without the flag,
-the command copies only the LeaseCandidates that are newer than everything in etcd, and deletes none.` + staticPodHelp,
+If kube-apiserver stored LeaseCandidates in Leasehold too, add --lease-candidates to treat them like Leases. Without the flag,
+the command deletes no LeaseCandidate, and copies only those whose resourceVersion is above etcd's current revision.` + staticPodHelp,
 		Example: `  # Replace the Leases of a kubeadm cluster with those of a backup
   leasehold snapshot to-etcd leases.backup --prune \
 ` + etcdFlagsExample,

@@ -232,11 +232,11 @@ func serve(ctx context.Context, config Config, hangup <-chan os.Signal, logger h
 		return err
 	}
 	migrator := newMover(node, mainEtcd, &config, logger) // migrates Leases from and to kube-apiserver's etcd, for "leasehold move"
-	etcdPort, stopEtcd := serveEtcd(ports.etcd, quotaNode, mainEtcd, migrator, store.draining, certificates, handshakeErrors, access.rejections, tracer, config, serveErrors, logger)
+	etcdServer, stopEtcd := serveEtcd(ports.etcd, quotaNode, mainEtcd, migrator, store.draining, certificates, handshakeErrors, access.rejections, tracer, config, serveErrors, logger)
 	components.add("etcd server", stopEtcd)
 	var etcdMetrics []prometheus.Collector
-	if etcdPort != nil {
-		etcdMetrics = []prometheus.Collector{etcdPort, migrator}
+	if etcdServer != nil {
+		etcdMetrics = []prometheus.Collector{etcdServer, migrator}
 	}
 	nodeStatus.mover.Store(migrator)
 	components.add("move", process.Background(ctx, func(ctx context.Context) { controllers.WhileLeading(ctx, node, migrator) }))

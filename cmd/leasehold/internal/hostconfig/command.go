@@ -63,7 +63,7 @@ Without --force, the command changes nothing if:
 	flags.BoolVar(&i.force, "force", false, "install the bundle even if the safety checks fail; locally edited files are backed up")
 	flags.StringVar(&i.only, "only", "", `install only one part of the bundle: "revocations" (newly revoked certificates) or "certificates" (the node's renewed certificates). Works even if the host has local edits`)
 	flags.StringArrayVar(&i.unrevoke, "unrevoke", nil, "user, node ID or certificate fingerprint that the bundle is allowed to remove from the revocation list")
-	flags.StringVar(&i.removed, "removed", "", "ID of a node that is about to be removed; the safety checks treat it as already removed. Requires --dry-run or --only")
+	flags.StringVar(&i.removed, "removed", "", "ID of a node that is about to be removed; the safety checks treat it as already removed. Meant for use with --dry-run or --only")
 	flags.StringVar(&i.root, "root", "", rootUsage)
 	return command
 }

@@ -153,7 +153,7 @@ func TestReplacedPodsWaitForDNSButLeaveTheServiceAnEndpoint(t *testing.T) {
 	require.NoError(t, leader.process.Signal(syscall.SIGTERM)) // it still responds, but is no endpoint
 	replaced[0].await(t, func() error {
 		for _, next := range replaced {
-			if strings.Contains(next.log.String(), "no longer waiting for DNS caches") {
+			if strings.Contains(next.log.String(), "skipping the wait for DNS caches") {
 				return next.answersOnce(t, probe, http.StatusOK, "")
 			}
 		}
