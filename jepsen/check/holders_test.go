@@ -92,7 +92,7 @@ func TestHoldersAreJudgedByThePromise(t *testing.T) {
 		"the fault never begins":  {func(r *holding) { r.Windows = nil }, check.Invalid, "no such fault was injected"},
 		"the fault fails":         {func(r *holding) { r.Windows[0].Error = "no strace" }, check.Invalid, "no strace"},
 		"the fault has no effect": {func(r *holding) { r.Windows[0].Effect = "" }, check.Invalid, "no visible effect"},
-		"the fault meets nobody":  {func(r *holding) { r.Windows[0].Nodes = []string{"n2"} }, check.Invalid, "a node that was serving no elector"},
+		"the fault meets nobody":  {func(r *holding) { r.Windows[0].Nodes = []string{"n2"} }, check.Invalid, "a node to which no leader-election client"},
 	} {
 		r := newHolding()
 		c.change(r)
