@@ -44,7 +44,7 @@ func TestAVoteThatFailsIsForgotten(t *testing.T) {
 	votes := newVoteStore(failingStable{raft.NewInmemStore(), full})
 	require.NoError(t, votes.SetUint64([]byte(keyVoteTerm), 7))
 	require.ErrorIs(t, votes.Set([]byte(keyVoteCandidate), []byte("a")), full)
-	require.ErrorContains(t, votes.Set([]byte(keyVoteCandidate), []byte("b")), "candidate was set before")
+	require.ErrorContains(t, votes.Set([]byte(keyVoteCandidate), []byte("b")), "the candidate of a vote before")
 }
 
 type failingStable struct {
