@@ -45,15 +45,16 @@ func (h Handshake) Affiliation() Affiliation {
 	return Unproven
 }
 
-// AcceptRaft decides on an incoming connection for Raft. It does not check the caller's incarnation, and accepts an unknown caller while
-// there is no leader: this node may have missed a join, and only that caller may be able to send it the log or to win with its vote.
-func (h Handshake) AcceptRaft(member, leaderless bool) error {
+// AcceptRaft decides on an incoming connection for Raft. It does not check the caller's incarnation. It accepts an unknown caller if mayHaveMissedJoin
+// is set, which means that this node has no leader, or one that it does not know as a member. Only that caller may be able to send it the log, or to
+// win an election with its vote.
+func (h Handshake) AcceptRaft(member, mayHaveMissedJoin bool) error {
 	switch {
 	case h.Affiliation() == OtherCluster:
 		return ErrOtherCluster
 	case h.Peer.Strict && h.Peer.Expects != h.Own.Incarnation:
 		return ErrOtherDirectory
-	case !member && !(h.Peer.Strict && leaderless):
+	case !member && !(h.Peer.Strict && mayHaveMissedJoin):
 		return fmt.Errorf("node %s: %w", h.ID, peerport.ErrNotMember)
 	}
 	return nil
