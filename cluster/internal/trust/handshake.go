@@ -45,9 +45,10 @@ func (h Handshake) Affiliation() Affiliation {
 	return Unproven
 }
 
-// AcceptRaft decides on an incoming connection for Raft. It does not check the caller's incarnation. It accepts an unknown caller if mayHaveMissedJoin
-// is set, which means that this node has no leader, or one that it does not know as a member. Only that caller may be able to send it the log, or to
-// win an election with its vote.
+// AcceptRaft decides on an incoming connection for Raft. It does not check the caller's incarnation.
+//
+// mayHaveMissedJoin means that this node is catching up after its own join, has no leader, or does not know its leader as a member. It then accepts
+// any caller that names this node's incarnation, because an unknown node may have to send it the log, or may need its vote.
 func (h Handshake) AcceptRaft(member, mayHaveMissedJoin bool) error {
 	switch {
 	case h.Affiliation() == OtherCluster:
