@@ -864,6 +864,20 @@ func TestEachBadHistoryBreaksItsGuarantee(t *testing.T) {
 	}
 }
 
+func TestADeletionThatWasLostInACrashIsNotReportedAsUnseen(t *testing.T) {
+	s := newStory(t)
+	s.create("a/x", "w1", 1001)
+	s.delete("a/x", "w2", 1002)
+	s.watch("node-1", from(1000), "A:1001", "D:1002")
+	s.fault("power-loss-all", "power-loss-all-1", "node-1", true)
+	s.fault("power-loss-all", "power-loss-all-1", "node-1", false)
+	s.create("a/y", "w3", 1002)
+	s.list("node-2", everything, 1002, 1001, 1002)
+	report := check.Judge(s.history(), check.Options{})
+	assert.Regexp(t, `one revision for two changes: delete a/x .* revision 1002 \(create a/y.*power-loss-all-1`, sentences(report))
+	assert.NotContains(t, sentences(report), "did not see it")
+}
+
 // written adds a write at node-1, and what the object holds afterwards.
 func (s *story) written(f string, in history.Request, holds history.Version, revision uint64) {
 	p := s.call(f, "node-1", in)

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/leasehold/leasehold/jepsen/english"
@@ -26,8 +27,13 @@ func (b *logBuilder) resolveUnknown() {
 		switch v := op.Version(); {
 		case unanswered && max(op.Settled, b.faults.healed) <= until-int64(b.options.Settle) && (watched || op.object != nil && b.complete(op.object, b.knownBefore(op.Invoked), final)):
 			resolved++
+		case v != nil && v.UID != "" && b.reused[v.UID] != nil:
+			e := b.reused[v.UID]
+			other := cmp.Or(e.writer, op)
+			b.broke("D1", between(min(op.Invoked, other.Invoked, e.seen), max(op.Returned, other.Invoked), op.Index, other.Index, e.line).about(op.Request.Key),
+				"data loss: the cluster used one revision for two changes: %s %s, and a watch saw it as revision %d, but clients also saw %s", op, op.outcome(), e.Revision, e)
 		case v != nil && v.UID != "" && op.Returned < until && watched:
-			b.broke("D1", op.proof(), "data loss: a deletion was not applied: %s %s, but watches saw no deletion of uid %s. They received every change up to revision %d", op, op.outcome(), v.UID, final)
+			b.broke("D1", op.proof(), "data loss: a deletion was not applied: %s %s, but watches did not see it delete uid %s. They received every change up to revision %d", op, op.outcome(), v.UID, final)
 		default:
 			b.undecided++
 			if op.object != nil {

@@ -12,6 +12,7 @@ type logBuilder struct {
 	elected  map[string]bool     // keys of the leases that electors hold
 	resent   map[string]bool     // IDs that a write without a change sent again
 	reported map[*operation]bool // writes that findWriter has reported
+	reused   map[string]*entry   // by the uid of a deleted object: another change that has the revision of the deletion
 }
 
 // observation is one client's view of a revision.
@@ -39,7 +40,7 @@ func buildLog(h *history.History, options Options) (*log, Result) {
 		writers: make(map[string]*operation, len(h.Operations)/2), objects: make(map[string]*object), byRevision: make(map[uint64]*entry, len(h.Operations)/2),
 		entriesIn: make(map[string][]*entry), objectsIn: make(map[string][]*object),
 	}
-	b := &logBuilder{l.reporter("versions", "V1", "V2", "V5", "A1", "A2", "A3", "A4"), electedKeys(h), make(map[string]bool), make(map[*operation]bool)}
+	b := &logBuilder{l.reporter("versions", "V1", "V2", "V5", "A1", "A2", "A3", "A4"), electedKeys(h), make(map[string]bool), make(map[*operation]bool), make(map[string]*entry)}
 	for i := range h.Operations {
 		b.addOperation(&operation{Operation: &h.Operations[i]})
 	}
@@ -155,6 +156,9 @@ func (b *logBuilder) add(o observation) *entry {
 		return nil
 	}
 	if e := b.byRevision[o.Revision]; e != nil {
+		if o.deleted && (!e.deleted || e.UID != o.UID) {
+			b.reused[o.UID] = e
+		}
 		e.observed(o.by, o.time, o.line)
 		b.compare(e, o)
 		return e

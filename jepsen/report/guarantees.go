@@ -39,7 +39,7 @@ var claims = []claim{
 		"kill, restart or power loss", faultIs("kill", "power-loss-one", "power-loss-all"), "acknowledged write", "make jepsen"},
 	{"A watch can resume on any node without a gap.", "W6", "W1 W2 W3 W4 W5 W7 W8 W9 W10",
 		"kill, restart, power loss or partition", faultIs("kill", "power-loss-one", "power-loss-all", "partition"), "watch event", "make jepsen"},
-	{"A write with an unknown outcome is reported as such.", "A3 A1 A2 A4", "", "fault", anyFault, "timed-out write", "make jepsen"},
+	{"A write with an unknown outcome is reported as such.", "A3 A1 A2 A4", "", "fault", anyFault, "timeout response", "make jepsen"},
 	{"A healthy holder keeps its Lease when one node fails.", "H1 H2", "",
 		"single-node failure", func(w history.Window) bool { return w.Family != "load" && w.Kind != "all-killed" }, "acknowledged write", "make holders"},
 	{"A healthy holder keeps its Lease while another user floods the cluster.", "H1", "", "flood", faultIs("load"), "acknowledged write", "make holders"},
@@ -60,7 +60,7 @@ func exposure(h *history.History, r *Results) map[string]int {
 		if op := &h.Operations[i]; !history.Writes(op.F) && op.Served() {
 			n["read"]++
 		} else if history.Writes(op.F) && op.Answer != nil && op.Answer.Code == 504 {
-			n["timed-out write"]++ // without a response, the node had no chance to report a wrong outcome
+			n["timeout response"]++ // without a response, the node had no chance to report a wrong outcome
 		}
 	}
 	return n
