@@ -25,10 +25,14 @@ type Trial struct {
 	// Broken are the guarantees that the last run broke.
 	Broken   []string
 	Sentence string
+	Skipped  bool // the bug needs a fault that cannot be injected here; Sentence says which
 }
 
 // String returns the trial in one line.
 func (t Trial) String() string {
+	if t.Skipped {
+		return fmt.Sprintf("SKIPPED %-26s %s", t.Bug, t.Sentence)
+	}
 	if !t.Caught {
 		return fmt.Sprintf("MISSED  %-26s seed %d: not detected in %d runs and %.0f s; last result: %s", t.Bug, t.Seed, t.Runs, t.Took.Seconds(), t.Sentence)
 	}
@@ -74,7 +78,7 @@ func Try(ctx context.Context, bug Bug, seed uint64, base Spec, options Options) 
 		outcome, err := Run(ctx, spec, options)
 		t.Dir, t.Took = outcome.Dir, time.Since(began)
 		if errors.Is(err, nemesis.ErrUnsupported) {
-			t.Sentence = err.Error()
+			t.Skipped, t.Sentence = true, err.Error()
 			return t, nil
 		}
 		if err != nil {

@@ -70,13 +70,15 @@ func instrumented(binary string) error {
 
 func chooseBugs(names []string, slow bool) ([]jepsen.Bug, error) {
 	var chosen []jepsen.Bug
+	var all []string
 	for _, b := range jepsen.Bugs() {
+		all = append(all, b.Name)
 		if slices.Contains(names, b.Name) || len(names) == 0 && (slow || !b.Slow) {
 			chosen = append(chosen, b)
 		}
 	}
 	if len(names) > 0 && len(chosen) != len(names) {
-		return nil, fmt.Errorf("--bug: unknown or repeated bug name in %s", strings.Join(names, ", "))
+		return nil, fmt.Errorf("--bug: unknown or repeated bug name in %s; the bugs are %s", strings.Join(names, ", "), strings.Join(all, ", "))
 	}
 	return chosen, nil
 }
@@ -86,7 +88,7 @@ func selftest(cmd *cobra.Command, f *runFlags, bugs []jepsen.Bug, seeds int) err
 	options := f.options(cmd)
 	out := cmd.OutOrStdout()
 	var table strings.Builder
-	caught := 0
+	caught, tried := 0, 0
 	for _, bug := range bugs {
 		if err := jepsen.Control(cmd.Context(), bug, f.spec.Seed, f.spec, options); err != nil {
 			if cmd.Context().Err() != nil {
@@ -105,6 +107,11 @@ func selftest(cmd *cobra.Command, f *runFlags, bugs []jepsen.Bug, seeds int) err
 			fmt.Fprintln(out, trial)
 			trials = append(trials, trial)
 		}
+		if trials[0].Skipped {
+			fmt.Fprintf(&table, "%-26s skipped, because its fault cannot be injected here; try sudo\n", bug.Name)
+			continue
+		}
+		tried++
 		if err := record(f.ledger, jepsen.TrialsEntry(trials)); err != nil {
 			return err
 		}
@@ -112,9 +119,11 @@ func selftest(cmd *cobra.Command, f *runFlags, bugs []jepsen.Bug, seeds int) err
 		caught += row.Caught
 		fmt.Fprintf(&table, "%-26s %3d of %-3d detected, time to detect: median %3.0f s  worst %3.0f s  limit %.0f s\n", bug.Name, row.Caught, seeds, row.Median.Seconds(), row.Worst.Seconds(), bug.Within.Seconds())
 	}
-	fmt.Fprintf(out, "\n%s%d of %d seeded bugs caught; the %d control runs without bugs broke no guarantee\n", table.String(), caught, len(bugs)*seeds, len(bugs))
-	if caught < len(bugs)*seeds {
+	fmt.Fprintf(out, "\n%s%d of %d seeded bugs caught; the %d control runs without bugs broke no guarantee\n", table.String(), caught, len(bugs)*seeds, tried)
+	if caught < tried*seeds {
 		return verdictError{check.Broken}
+	} else if tried < len(bugs) {
+		return verdictError{check.Invalid}
 	}
 	return nil
 }
