@@ -224,7 +224,7 @@ func TestARunCountsOnlyForItsOwnCleanCommit(t *testing.T) {
 	require.Len(t, sections, 3)
 	assert.Regexp(t, `(?s)^ddd \(after v1.2.3\).*rejected ones \| 4 `, sections[0])
 	assert.Regexp(t, `(?s)^ccc \(v1.2.3\).*rejected ones \| 2 `, sections[1])
-	assert.Regexp(t, `(?s)^bbb \(v1.2.3\).*rejected ones \| 9 `, sections[2])
+	assert.Regexp(t, `(?s)^bbb \(rejected release candidate\).*rejected ones \| 9 `, sections[2], "only one commit is the release")
 	assert.Equal(t, 3, strings.Count(page, "## "))
 }
 
