@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// Number is the version of this program. Between releases it is the next version, with the suffix -dev.
-	Number = "v0.6.0"
+	// Number is the version of this program. Commits after a release keep its version until the next one is set.
+	Number = "v0.7.0"
 	// kubernetesVersion is the release of kube-apiserver whose behaviour is imitated.
 	kubernetesVersion = discovery.KubernetesVersion
 )
