@@ -9,10 +9,12 @@ DETECTOR  := -race $(patsubst %,-gcflags='crypto/internal/fips140/%/...=-dwarf=f
 CONCURRENT = $(call packages-with,^[[:space:]]+go |\.Go\b|<-|"sync,fsm cluster httpapi cmd)
 RACED      = ./cluster ./httpapi ./httpapi/conformance $(CONCURRENT)
 
+RACETIERS ?= quick extended
+
 # By default, each process sleeps for a second before it exits. The longest packages start first.
 race: export GORACE = atexit_sleep_ms=0
-race: race-compile ## Test the concurrent packages of fsm, cluster, httpapi and cmd under the race detector (needs a C compiler)
-	@$(MAKE) -j 2 --no-print-directory race-quick race-extended
+race: race-compile ## Test the concurrent packages of fsm, cluster, httpapi and cmd under the race detector (needs a C compiler; RACETIERS: quick, extended)
+	@$(MAKE) -j 2 --no-print-directory $(RACETIERS:%=race-%)
 
 # With one processor each, two processes get through the tests of cluster sooner.
 race-quick:
