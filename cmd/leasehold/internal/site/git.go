@@ -42,7 +42,7 @@ func (d *Dir) readCheckout() *bundle.Git {
 	}
 	d.addVersions(history)
 	if slices.ContainsFunc(tracked, func(name string) bool { return strings.HasSuffix(name, "ca.key") }) {
-		d.note("warning: git tracks a CA key in %s; see \"Deliver from git\" in docs/reference/manual-setup.md", d.Place.Dir)
+		d.note("warning: git tracks a CA key in %s; see \"Keep pki in git\" in docs/reference/manual-setup.md", d.Place.Dir)
 	}
 	const tokens = "tokens.csv"
 	if shared, err := d.sourceSettings(""); err == nil && !shared.Has("token-auth-file") && d.Out.Has(d.source(tokens)) && !slices.Contains(tracked, configDir+"/"+tokens) {

@@ -85,7 +85,7 @@ func (l *changeLog) add(c change) {
 // addLostLabel logs the write that has deleted a monitored Lease or overwritten its label.
 func (l *changeLog) addLostLabel(event *fsm.Event) {
 	if l.common.Allow() {
-		l.logger.Warn("a monitored Lease was deleted or lost its label, and is no longer monitored", "lease", hclog.Quote(event.Object.Key.String()), "deleted", event.Type == fsm.Deleted, "token", event.Revision)
+		l.logger.Warn("a monitored Lease was deleted or lost its label", "lease", hclog.Quote(event.Object.Key.String()), "deleted", event.Type == fsm.Deleted, "token", event.Revision)
 		l.unsaved = true
 	} else {
 		l.dropped, l.firstDropped = l.dropped+1, cmp.Or(l.firstDropped, event.Revision)

@@ -38,7 +38,7 @@ var (
 		"1 if a monitored Lease was deleted or lost its leasehold/monitor label in the last 7 days, and has not been labeled again.")
 	monitoredDesc = prometheus.NewDesc("leasehold_monitored_leases", "Leases that are monitored because of the label leasehold/monitor.", nil, nil)
 	omittedDesc   = prometheus.NewDesc("leasehold_monitored_leases_omitted",
-		"Monitored Leases that have no per-Lease metrics, because of the limit of 1,000 Leases for all namespaces together. Healthy Leases are left out first.", nil, nil)
+		"Monitored Leases that have no per-Lease metrics, because of the limit of 1,000 Leases for all namespaces together. Within a namespace, healthy Leases are left out first.", nil, nil)
 )
 
 func monitoredLeaseDesc(name, help string, labels ...string) *prometheus.Desc {

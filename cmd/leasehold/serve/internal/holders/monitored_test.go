@@ -128,7 +128,7 @@ func TestADeletedLeaseStaysMonitoredUntilItIsLabeledAgain(t *testing.T) {
 	withNode(t, func(t *testing.T, n *testNode) {
 		n.edit("x", labeled("true"))
 		n.Apply(fsm.Command{Op: fsm.OpDelete, Key: keyOf("x")})
-		assert.Equal(t, []string{`[WARN]  a monitored Lease was deleted or lost its label, and is no longer monitored: lease="ns/x" deleted=true token=1002`}, n.lines())
+		assert.Equal(t, []string{`[WARN]  a monitored Lease was deleted or lost its label: lease="ns/x" deleted=true token=1002`}, n.lines())
 		n.stop()
 		n.Apply(fsm.Command{Op: fsm.OpCompact, Revision: 1002})
 		n.start()
