@@ -46,7 +46,7 @@ aggregated API instead, use "leasehold kubernetes manifests" (plural).`,
 	flags.StringVar(&pod.DataDir, "data-dir", pod.DataDir, "data directory on the host")
 	flags.StringVar(&pod.BackupDir, "backup-dir", pod.BackupDir, "directory on the host for hourly backups")
 	flags.StringVar(&pod.RevocationFile, "revocation-file", "", "existing file on the host that lists revoked client certificates (see \"leasehold serve --revocation-file\"); keep it in a dedicated directory, because the Pod mounts the whole directory")
-	setting.List(flags, &pod.EtcdEndpoints, "move-etcd-endpoints", "client URLs of the etcd to migrate Leases from or roll back to (default 127.0.0.1:2379 and [::1]:2379)")
+	setting.List(flags, &pod.EtcdEndpoints, "move-etcd-endpoints", "client URLs of the etcd to migrate Leases from or roll back to (default https://127.0.0.1:2379 and https://[::1]:2379)")
 	flags.StringVar(&pod.EtcdPrefix, "etcd-prefix", pod.EtcdPrefix, "key prefix in etcd; must match kube-apiserver's --etcd-prefix")
 	return command
 }

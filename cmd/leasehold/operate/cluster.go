@@ -125,8 +125,8 @@ func removeCommand() *cobra.Command {
 
 A majority of the remaining voters must respond; --force skips this check. The last voter cannot be removed.
 
-The node's certificate stays valid, so the node can join again with an empty data directory. To revoke the certificate too, use
-"leasehold init --remove ID" or "leasehold init --join HOST --replace ID" instead of this command. If only the node's data is lost or corrupt, use "leasehold repair".`,
+The node's certificate stays valid, so the node can join again with an empty data directory. To revoke the certificate too, start with
+"leasehold init --remove ID" or "leasehold init --join HOST --replace ID", and follow the steps that it prints. If only the node's data is lost or corrupt, use "leasehold repair".`,
 		Example: `  # Remove n3
   leasehold cluster remove n3 --kubeconfig admin.kubeconfig`,
 		Args: cobra.ExactArgs(1),

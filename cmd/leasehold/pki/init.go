@@ -33,8 +33,8 @@ To change the membership, run one of these in the same directory, and then "leas
 A majority of the nodes must be running; otherwise see "leasehold recover". init rewrites the kubeconfigs and lists those to copy to the
 clients. "leasehold config deliver" revokes a removed node's certificates. In a single-node cluster, --replace prints how to restore a backup.
 
-If pki/ is lost and has no backup, rerun init with its original flags plus --adopt, and list only the hosts that are up. "leasehold config deliver" then
-rebuilds pki/ from the hosts, without the CA keys. Afterwards, replace the CAs with "leasehold pki rotate start --lost-keys".`,
+If pki/ is lost and has no backup, rerun init with --adopt and its original --dir, --name, --no-package and --kubeadm. List only the hosts that are up.
+"leasehold config deliver" then rebuilds pki/ from the hosts, without the CA keys. Afterwards, replace the CAs with "leasehold pki rotate start --lost-keys".`,
 		Example: `  # Create a cluster on three hosts that have the .deb or .rpm package installed
   leasehold init root@host1 root@host2 root@host3
   leasehold config deliver

@@ -20,7 +20,7 @@ func pkiRotateCommand() *cobra.Command {
   finish   nodes and clients stop trusting the old CAs
 
 After each phase, copy the files that it lists to the clients, and run "leasehold config deliver". The next phase checks that the nodes
-are up to date. "finish" also checks that no client still uses the old CA.
+are up to date. "finish" also fails while an active client uses the old CA. It only warns about idle ones.
 
 A client's new certificate has the same name, groups and expiry date. Revoked certificates are not replaced.
 

@@ -56,6 +56,6 @@ func (m *Manifests) passOver(source string, kind metav1.TypeMeta) {
 	}
 	group, _, _ := strings.Cut(kind.APIVersion, "/")
 	if maker := makers[group+"/"+kind.Kind]; maker != "" {
-		m.unmade = append(m.unmade, fmt.Sprintf("%s: roles and bindings that this %s generates are ignored: replace this file with the output of %q", source, kind.Kind, maker))
+		m.unmade = append(m.unmade, fmt.Sprintf("%s: roles and bindings that this %s generates are ignored: replace this document with the output of %q", source, kind.Kind, maker))
 	}
 }

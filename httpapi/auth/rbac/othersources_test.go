@@ -41,8 +41,8 @@ func TestRightsThatAToolWouldMakeAreWarnedOf(t *testing.T) {
 	p, err := New(m)
 	require.NoError(t, err)
 	assert.Equal(t, []string{
-		`rbac/kustomization.yaml: document at line 1: roles and bindings that this Kustomization generates are ignored: replace this file with the output of "kubectl kustomize DIR"`,
-		`rbac/template.yaml: document at line 1: roles and bindings that this Template generates are ignored: replace this file with the output of "oc process -f FILE"`,
+		`rbac/kustomization.yaml: document at line 1: roles and bindings that this Kustomization generates are ignored: replace this document with the output of "kubectl kustomize DIR"`,
+		`rbac/template.yaml: document at line 1: roles and bindings that this Template generates are ignored: replace this document with the output of "oc process -f FILE"`,
 	}, p.Warnings())
 }
 

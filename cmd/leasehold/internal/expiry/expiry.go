@@ -34,7 +34,7 @@ func Remedy(certificate string) string {
 	const replace = "replace the file, no restart is needed"
 	switch certificate {
 	case "server", "peer", "etcd":
-		return replace + "; if `leasehold init` created the cluster, run `leasehold pki renew` and `leasehold config deliver`, or schedule `leasehold pki renew --if-due` to run daily"
+		return replace + "; if `leasehold init` created the cluster, run `leasehold pki renew` and `leasehold config deliver`, or schedule the daily job that `leasehold pki renew --help` shows"
 	case "client-ca", "peer-ca":
 		return replace + "; if `leasehold init` created the cluster, rotate the CAs with `leasehold pki rotate`"
 	}

@@ -45,7 +45,7 @@ func (i *installer) part(ctx context.Context) (bundle.Files, error) {
 	content := bundle.Files{}
 	if i.only == bundle.OnlyRevocations {
 		if i.invalid == nil && i.home.Relative(i.hostSettings().Value("revocation-file")) != bundle.RevokedFile {
-			return nil, fmt.Errorf("cannot install the revocations, because the revocation-file setting of node %s is not %s; run `leasehold config adopt` to import the node's settings", i.next.Node, i.home.Resolve(bundle.RevokedFile))
+			return nil, fmt.Errorf("cannot install the revocations, because the revocation-file setting of node %s is not %s; run `leasehold config adopt`", i.next.Node, i.home.Resolve(bundle.RevokedFile))
 		}
 		if list, added := i.addedList(ctx); len(added) > 0 {
 			content[i.home.Name(bundle.RevokedFile)] = list

@@ -235,7 +235,7 @@ func (w *wrapper) finish(outcome guard.Outcome, failure error) error {
 		w.tell("left %s running (--keep-detached)", list(outcome.Kept))
 	}
 	if result.Terminated {
-		w.warn("warning: terminated %s, still running after the command had exited; to give child processes more time, raise --grace-period%s",
+		w.warn("warning: terminated %s, still running after the command had exited; see --grace-period%s",
 			list(outcome.Terminated), w.detachedHint(outcome.Helpers))
 	}
 	if result.LeaseLost {

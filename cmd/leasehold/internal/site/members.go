@@ -63,7 +63,7 @@ func (m *Membership) chooseNodes(hosts []string) (err error) {
 	if replacing {
 		former, others, err := m.cluster.split(m.Replace, m.Place.Dir)
 		if err != nil && m.cluster.knows(m.Replace) && len(m.members) == 1 && len(m.memberScripts()) == 0 {
-			return fmt.Errorf("--replace: %s was already replaced, and the only node is now %s at %s\n"+
+			return fmt.Errorf("--replace: %s is already retired, and the only node is now %s at %s\n"+
 				"continue with the remaining commands of \"Restore on a new host\" in docs/operations/disaster-recovery.md\nif the new host is lost too, use --replace %[2]s", m.Replace, m.members[0].ID, m.members[0].API)
 		}
 		if err != nil {

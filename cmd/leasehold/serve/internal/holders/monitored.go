@@ -33,9 +33,9 @@ var (
 	hasHolderDesc = monitoredLeaseDesc("leasehold_lease_has_holder", "Whether a Lease labeled leasehold/monitor has a holder and has not expired.")
 	renewalDesc   = monitoredLeaseDesc("leasehold_lease_last_renewal_timestamp_seconds", "When a Lease labeled leasehold/monitor was last acquired, renewed or released.")
 	lastRunDesc   = monitoredLeaseDesc("leasehold_lease_last_run_timestamp_seconds",
-		"Time at which the last 'leasehold lock' command on a monitored Lease finished. The result label is succeeded, failed, stopped (on request), expired (stopped renewing) or unknown (no result recorded).", "result")
+		"Time at which the last run under a monitored Lease, such as a 'leasehold lock' command, finished. The result label is succeeded, failed, stopped (on request), expired (stopped renewing) or unknown (no result recorded).", "result")
 	lostDesc = monitoredLeaseDesc("leasehold_lease_label_lost",
-		"1 if a monitored Lease was deleted or lost its leasehold/monitor label in the last 7 days, and has not been labeled again.")
+		"1 if a monitored Lease was deleted, or a client overwrote its leasehold/monitor label, in the last 7 days, and it has not been labeled again.")
 	monitoredDesc = prometheus.NewDesc("leasehold_monitored_leases", "Leases that are monitored because of the label leasehold/monitor.", nil, nil)
 	omittedDesc   = prometheus.NewDesc("leasehold_monitored_leases_omitted",
 		"Monitored Leases that have no per-Lease metrics, because of the limit of 1,000 Leases for all namespaces together. Within a namespace, healthy Leases are left out first.", nil, nil)
