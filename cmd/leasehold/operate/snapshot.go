@@ -123,7 +123,7 @@ func counts(state *fsm.State) map[string]map[string]int {
 func (i inventory) print(out io.Writer, state *fsm.State) error {
 	from := i.Node
 	if i.Cluster != "" {
-		from += " of cluster " + i.Cluster
+		from += " (backup ID " + i.Cluster + ")"
 	}
 	fmt.Fprintf(out, "valid: revision %d, %d objects, saved %s from node %s by %s\n", i.Revision, i.Objects, i.Saved.Format("2006-01-02 15:04:05 MST"),
 		printable.Line(from), printable.Line(i.Version))

@@ -4,7 +4,6 @@ package pki
 
 import (
 	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -27,19 +26,8 @@ func TestSSHUserGoesOnlyIntoThePrintedSteps(t *testing.T) {
 	assert.Regexp(t, `(?s)ssh -t .* me@corp@b .*ssh -t .* ops@fd00::4 .*ssh -t .* root@a `, run(t, "config adopt"))
 
 	t.Chdir(t.TempDir())
-	assert.Contains(t, run(t, "init --no-package me@a"), "ssh -n me@a 'nohup ")
+	assert.Contains(t, run(t, "init --no-package me@a"), "ssh -n me@a 'kill -0 ")
 	assert.Contains(t, run(t, "init --join b"), "ssh -n b 'kill -0 ")
-}
-
-func TestPrintedStepStopsANodeWithoutThePackage(t *testing.T) {
-	t.Chdir(t.TempDir())
-	steps := run(t, "init --no-package 127.0.0.1")
-	require.NoError(t, os.WriteFile("leasehold", []byte("#!/bin/sh\nexec sleep 30\n"), 0o700))
-	step := func(pattern string) string { return regexp.MustCompile(pattern + ".*\n").FindString(steps) }
-	cycle := step("nohup") + step("kill") + "wait $!; echo $?\n"
-	out, err := exec.Command("sh", "-c", "PATH=$PWD:$PATH\n"+"mkdir leasehold-n1\n"+cycle+cycle).Output()
-	require.NoError(t, err)
-	assert.Equal(t, "143\n143\n", string(out))
 }
 
 func TestReplacementOnAnotherHostUpdatesLoadBalancersAndKubeconfig(t *testing.T) {

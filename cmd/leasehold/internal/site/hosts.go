@@ -212,7 +212,7 @@ func (d *Delivery) host(file string) (*deliver.Host, error) {
 	if start := (starter{&d.Dir, node.Joined, d.recallKubeadm("")}); h.New && h.Sudo {
 		h.After = start.startCommand()
 	} else if h.New && d.resumes { // otherwise, it is a later step
-		h.After = "{ " + start.startWithoutPackage(node, true) + "; }"
+		h.After = "{ " + start.startWithoutPackage(node) + "; }"
 	}
 	settings, err := b.Home.Settings(b.Content)
 	if h.Reuses && h.Sudo && err == nil { // until the host has the new node's settings, its data is that of the former one

@@ -221,13 +221,11 @@ func (d starter) startsProxies() bool {
 	return d.kubeadm == "" && !slices.ContainsFunc(d.cluster.Nodes, func(node Node) bool { return node.uses(proxyPort) })
 }
 
-func (d starter) startWithoutPackage(node Node, repeatable bool) string {
-	home := d.cluster.home(node)
-	start := fmt.Sprintf("nohup leasehold serve --config %s/serve.yaml >>%[1]s/log 2>&1 & echo $! >%[1]s/pid", home)
-	if !repeatable {
-		return start
-	}
-	return fmt.Sprintf(`kill -0 "$(cat %s/pid 2>/dev/null)" 2>/dev/null && echo "not started, because the process in %[1]s/pid is running" || { %s; }`, home, start)
+// startWithoutPackage returns a command that starts a node unless it is running. setsid, which macOS lacks, keeps Ctrl-C in the calling
+// script from reaching the node. At the end of a pipeline, setsid is no group leader and so does not fork, which keeps $! correct.
+func (d starter) startWithoutPackage(node Node) string {
+	return fmt.Sprintf(`kill -0 "$(cat %s/pid 2>/dev/null)" 2>/dev/null && echo "not started, because the process in %[1]s/pid is running" || `+
+		`{ : | nohup $(command -v setsid) leasehold serve --config %[1]s/serve.yaml >>%[1]s/log 2>&1 & echo $! >%[1]s/pid; }`, d.cluster.home(node))
 }
 
 // addStepsWithoutPackage keeps installing and starting apart, so that the user can repeat the start.
@@ -235,7 +233,7 @@ func (d starter) addStepsWithoutPackage(nodes []Node) {
 	s := d.cluster
 	d.plan.comment("Start each node. Nodes do not restart automatically: after an exit or a reboot, run the same command again.")
 	for _, node := range nodes {
-		d.plan.add(onHost{node, d.startWithoutPackage(node, d.join)})
+		d.plan.add(onHost{node, d.startWithoutPackage(node)})
 	}
 	d.plan.comment("To stop a node later, run the matching command on its host, in the same directory:")
 	for _, node := range nodes {

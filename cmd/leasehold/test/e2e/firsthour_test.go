@@ -129,13 +129,13 @@ func (r *reader) serve(step string) {
 	node := r.command(step + "trap 'kill $!' TERM; wait $! || wait $!")
 	node.Stderr, node.SysProcAttr = r.t.Output(), &syscall.SysProcAttr{Setpgid: true}
 	require.NoError(r.t, node.Start())
-	log := filepath.Join(r.dir, fmt.Sprint("leasehold-n", len(r.stops)+1), "log")
+	home := fmt.Sprint("leasehold-n", len(r.stops)+1)
 	stop := sync.OnceFunc(func() {
 		_ = node.Process.Signal(syscall.SIGTERM) // fails when it has ended
-		killer := time.AfterFunc(patience, func() { _ = syscall.Kill(-node.Process.Pid, syscall.SIGKILL) })
+		killer := time.AfterFunc(patience, func() { _ = r.command("kill -9 $(cat " + home + "/pid)").Run() })
 		defer killer.Stop()
 		assert.NoError(r.t, node.Wait())
-		text, _ := os.ReadFile(log) // there is none if the step failed
+		text, _ := os.ReadFile(filepath.Join(r.dir, home, "log")) // there is none if the step failed
 		r.t.Logf("%s", text)
 	})
 	r.stops = append(r.stops, stop)

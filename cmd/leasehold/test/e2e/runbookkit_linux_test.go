@@ -196,7 +196,7 @@ func (o *operator) runBlock(commands, sample string) (out string) {
 }
 
 // varying matches what differs between runs: who leads or responds, versions, times, random IDs and numbers.
-var varying = regexp.MustCompile(`n\d leads|from node n\d( of cluster \w+)?|` +
+var varying = regexp.MustCompile(`n\d leads|from node n\d( \(backup ID \w+\))?|` +
 	`\b(leader|voter|follower|candidate|v\d+(\.\d+)+|[A-Z2-7]{26}|\d[\dTZ]*)\b`)
 
 // steady returns the words of an output, without what varies.
