@@ -224,7 +224,7 @@ func (d starter) startsProxies() bool {
 // startWithoutPackage returns a command that starts a node unless it is running. setsid, which macOS lacks, keeps Ctrl-C in the calling
 // script from reaching the node. At the end of a pipeline, setsid is no group leader and so does not fork, which keeps $! correct.
 func (d starter) startWithoutPackage(node Node) string {
-	return fmt.Sprintf(`kill -0 "$(cat %s/pid 2>/dev/null)" 2>/dev/null && echo "not started, because the process in %[1]s/pid is running" || `+
+	return fmt.Sprintf(`kill -0 $(cat %s/pid 2>/dev/null) 2>/dev/null && echo "not started, because the process in %[1]s/pid is running" || `+
 		`{ : | nohup $(command -v setsid) leasehold serve --config %[1]s/serve.yaml >>%[1]s/log 2>&1 & echo $! >%[1]s/pid; }`, d.cluster.home(node))
 }
 
