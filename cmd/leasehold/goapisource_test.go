@@ -68,17 +68,13 @@ func (s *goSource) parse(dir, name string, text any) {
 	s.files[module+"/"+dir] = append(s.files[module+"/"+dir], file)
 }
 
-// importable returns the packages that another module can import and that export a name.
-func (s *goSource) importable() (packages []*types.Package) {
-	for _, path := range slices.Sorted(maps.Keys(s.files)) {
-		if !isInternal(path) && slices.ContainsFunc(s.load(path).Scope().Names(), token.IsExported) {
-			packages = append(packages, s.load(path))
-		}
+// public returns publicPackages.
+func (s *goSource) public() (packages []*types.Package) {
+	for _, dir := range publicPackages {
+		packages = append(packages, s.load(module+"/"+dir))
 	}
 	return packages
 }
-
-func isInternal(importPath string) bool { return strings.Contains(importPath+"/", "/internal/") }
 
 // readDeclarations returns the packages of an archive that declare has made. They import each other, and today's dependencies.
 func (s *goSource) readDeclarations(archive *txtar.Archive) (packages []*types.Package) {

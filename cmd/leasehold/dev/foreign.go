@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"regexp"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/filekind"
-	"github.com/leasehold/leasehold/cmd/leasehold/pki"
 )
 
 // checkFiles returns an error that lists the files which a start would replace, and which no dev has written. With force it lists only
@@ -31,7 +31,7 @@ func (l Layout) checkFiles(force bool) error {
 		check(l.Path(l.ID(k), "pid"), pid)
 	}
 	for _, name := range []string{"ca", "peer-ca", "admin"} { // dev writes the key first, and would make both anew
-		pair := pki.KeyPairAt(l.Path(name))
+		pair := ca.KeyPairAt(l.Path(name))
 		if !force && filekind.Of(pair.Cert) == filekind.PEM && filekind.Of(pair.Key) == filekind.None {
 			foreign = append(foreign, fmt.Errorf("%s is a certificate without its key: use --force to replace it", pair.Cert))
 		}

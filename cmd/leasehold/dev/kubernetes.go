@@ -8,6 +8,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/kubernetes"
 	"github.com/leasehold/leasehold/cmd/leasehold/pki"
 	"github.com/leasehold/leasehold/fsm/durable"
@@ -29,12 +30,12 @@ func (l Layout) prepareKubernetes(now time.Time) (err error) {
 	if l.Dir, err = filepath.Abs(l.Dir); err != nil {
 		return err
 	}
-	ca := pki.KeyPairAt(l.Path("ca"))
-	if err := l.apiServerFiles().Make(ca, now); err != nil {
+	authority := ca.KeyPairAt(l.Path("ca"))
+	if err := l.apiServerFiles().Make(authority, now); err != nil {
 		return err
 	}
 	aggregated := kubernetes.DefaultAPI()
-	aggregated.Addresses, aggregated.CAFile = []string{l.balancer()}, ca.Cert
+	aggregated.Addresses, aggregated.CAFile = []string{l.balancer()}, authority.Cert
 	manifests, err := aggregated.Manifests()
 	if err != nil {
 		return err
@@ -42,10 +43,10 @@ func (l Layout) prepareKubernetes(now time.Time) (err error) {
 	if err := durable.WriteSecret(l.Path(aggregatedFile), manifests); err != nil {
 		return err
 	}
-	if err := l.writeAPIServerKubeconfig(ca.Cert); err != nil {
+	if err := l.writeAPIServerKubeconfig(authority.Cert); err != nil {
 		return err
 	}
-	return durable.WriteSecret(l.Path(apiServerFlagsFile), []byte(strings.Join(l.apiServerFlags(ca.Cert), "\n")+"\n"))
+	return durable.WriteSecret(l.Path(apiServerFlagsFile), []byte(strings.Join(l.apiServerFlags(authority.Cert), "\n")+"\n"))
 }
 
 func (l Layout) apiServerFiles() pki.APIServerFiles {
@@ -83,7 +84,7 @@ func (l Layout) apiServerFlags(caFile string) []string {
 // writeAPIServerKubeconfig uses the administrator's certificate, which leaves --token-auth-file to the user.
 func (l Layout) writeAPIServerKubeconfig(caFile string) error {
 	const name = "kube-apiserver"
-	admin := pki.KeyPairAt(l.Path("admin"))
+	admin := ca.KeyPairAt(l.Path("admin"))
 	data, err := clientcmd.Write(api.Config{
 		Clusters:       map[string]*api.Cluster{name: {Server: "https://" + Loopback(apiServerPort), CertificateAuthority: caFile}},
 		AuthInfos:      map[string]*api.AuthInfo{"admin": {ClientCertificate: admin.Cert, ClientKey: admin.Key}},

@@ -11,16 +11,16 @@ import (
 // Files names the PEM files of a development cluster. There are two authorities, so that no client certificate is accepted as a
 // node's.
 type Files struct {
-	CA     KeyPair // signs the servers' and the clients' certificates
-	PeerCA KeyPair // signs the nodes' certificates for each other
-	Admin  KeyPair // a client certificate of user admin in group system:masters
+	CA     ca.KeyPair // signs the servers' and the clients' certificates
+	PeerCA ca.KeyPair // signs the nodes' certificates for each other
+	Admin  ca.KeyPair // a client certificate of user admin in group system:masters
 	Nodes  map[string]NodeFiles
 }
 
 // NodeFiles names the PEM files of one node.
 type NodeFiles struct {
-	Server KeyPair // for the API port: localhost, 127.0.0.1 and ::1
-	Peer   KeyPair // for the peer port, as server and as client: its DNS name is the node's ID
+	Server ca.KeyPair // for the API port: localhost, 127.0.0.1 and ::1
+	Peer   ca.KeyPair // for the peer port, as server and as client: its DNS name is the node's ID
 }
 
 // Make makes or renews certificates for the administrator and for the nodes of these IDs: ca.crt, peer-ca.crt and admin.crt in
@@ -28,19 +28,19 @@ type NodeFiles struct {
 // further names of a server. It always keeps keys, so certificates that an authority signed stay valid after its renewal.
 // Files appear whole or not at all and are readable by their owner alone. Each server also gets the DNS names in serverNames.
 func Make(dir string, ids []string, now time.Time, serverNames ...string) (Files, error) {
-	at := func(parts ...string) KeyPair { return KeyPairAt(filepath.Join(dir, filepath.Join(parts...))) }
+	at := func(parts ...string) ca.KeyPair { return ca.KeyPairAt(filepath.Join(dir, filepath.Join(parts...))) }
 	pki := Files{Nodes: map[string]NodeFiles{}}
-	authority, err := ca.MakeAuthority(ca.KeyPair(at("ca")), "leasehold-ca", now)
+	authority, err := ca.MakeAuthority(at("ca"), "leasehold-ca", now)
 	if err != nil {
 		return Files{}, err
 	}
-	pki.CA = KeyPair(authority.Files)
-	peerCA, err := ca.MakeAuthority(ca.KeyPair(at("peer-ca")), "leasehold-peer-ca", now)
+	pki.CA = authority.Files
+	peerCA, err := ca.MakeAuthority(at("peer-ca"), "leasehold-peer-ca", now)
 	if err != nil {
 		return Files{}, err
 	}
-	pki.PeerCA = KeyPair(peerCA.Files)
-	if pki.Admin, err = keepOrIssue(authority, at("admin"), ca.AdminTemplate(), now); err != nil {
+	pki.PeerCA = peerCA.Files
+	if pki.Admin, err = authority.KeepOrIssue(at("admin"), ca.AdminTemplate(), now); err != nil {
 		return Files{}, err
 	}
 	for _, id := range ids {
@@ -52,18 +52,13 @@ func Make(dir string, ids []string, now time.Time, serverNames ...string) (Files
 		server := ca.ServerTemplate(id)
 		ca.KeepNames(&server, former)
 		ca.KeepNames(&server, &x509.Certificate{DNSNames: serverNames})
-		if node.Server, err = keepOrIssue(authority, at(id, "server"), server, now); err != nil {
+		if node.Server, err = authority.KeepOrIssue(at(id, "server"), server, now); err != nil {
 			return Files{}, err
 		}
-		if node.Peer, err = keepOrIssue(peerCA, at(id, "peer"), ca.PeerTemplate(id), now); err != nil {
+		if node.Peer, err = peerCA.KeepOrIssue(at(id, "peer"), ca.PeerTemplate(id), now); err != nil {
 			return Files{}, err
 		}
 		pki.Nodes[id] = node
 	}
 	return pki, nil
-}
-
-func keepOrIssue(by *ca.Authority, files KeyPair, template x509.Certificate, now time.Time) (KeyPair, error) {
-	kept, err := by.KeepOrIssue(ca.KeyPair(files), template, now)
-	return KeyPair(kept), err
 }

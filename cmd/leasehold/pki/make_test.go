@@ -73,7 +73,7 @@ func TestMakePKIRenewsWhatIsAboutToExpireForTheSameKey(t *testing.T) {
 	_, err = Make(dir, []string{"node-1"}, later)
 	require.NoError(t, err)
 	after := contents(t, dir)
-	for _, pair := range []KeyPair{pki.Admin, pki.Nodes["node-1"].Server, pki.Nodes["node-1"].Peer} {
+	for _, pair := range []ca.KeyPair{pki.Admin, pki.Nodes["node-1"].Server, pki.Nodes["node-1"].Peer} {
 		assert.NotEqual(t, before[pair.Cert], after[pair.Cert], pair.Cert)
 		assert.Equal(t, before[pair.Key], after[pair.Key], pair.Key)
 	}
@@ -132,20 +132,20 @@ func contents(t *testing.T, dir string) map[string]string {
 }
 
 // handshake returns the client's certificate as the server saw it.
-func handshake(t *testing.T, server KeyPair, serverCA string, client KeyPair, clientCA, name string) *x509.Certificate {
+func handshake(t *testing.T, server ca.KeyPair, serverCA string, client ca.KeyPair, clientCA, name string) *x509.Certificate {
 	t.Helper()
 	seen, err := dial(t, server, serverCA, client, clientCA, name)
 	require.NoError(t, err)
 	return seen
 }
 
-func tryHandshake(t *testing.T, server KeyPair, serverCA string, client KeyPair, clientCA, name string) error {
+func tryHandshake(t *testing.T, server ca.KeyPair, serverCA string, client ca.KeyPair, clientCA, name string) error {
 	t.Helper()
 	_, err := dial(t, server, serverCA, client, clientCA, name)
 	return err
 }
 
-func dial(t *testing.T, server KeyPair, serverCA string, client KeyPair, clientCA, name string) (*x509.Certificate, error) {
+func dial(t *testing.T, server ca.KeyPair, serverCA string, client ca.KeyPair, clientCA, name string) (*x509.Certificate, error) {
 	t.Helper()
 	near, far := net.Pipe()
 	defer near.Close()
@@ -183,7 +183,7 @@ func dial(t *testing.T, server KeyPair, serverCA string, client KeyPair, clientC
 	return ours.ConnectionState().PeerCertificates[0], nil
 }
 
-func load(t *testing.T, pair KeyPair) tls.Certificate {
+func load(t *testing.T, pair ca.KeyPair) tls.Certificate {
 	t.Helper()
 	loaded, err := tls.LoadX509KeyPair(pair.Cert, pair.Key)
 	require.NoError(t, err)

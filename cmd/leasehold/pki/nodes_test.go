@@ -66,7 +66,7 @@ func withStandIn(t *testing.T, nodes int, test func(*testing.T, *standIn)) {
 func (n *standIn) deliver() {
 	time.Sleep(time.Second)
 	config := &tls.Config{
-		Certificates: []tls.Certificate{load(n.t, KeyPairAt("pki/n1/server"))},
+		Certificates: []tls.Certificate{load(n.t, ca.KeyPairAt("pki/n1/server"))},
 		ClientAuth:   tls.RequestClientCert, ClientCAs: pool(n.t, "pki/n1/ca.crt"),
 	}
 	n.locked(func() { n.tls = config })

@@ -20,7 +20,7 @@ import (
 
 func TestARenewedNodeKeepsTheNamesOfItsCertificate(t *testing.T) {
 	dir := t.TempDir()
-	server := KeyPairAt(filepath.Join(dir, "n1", "server"))
+	server := ca.KeyPairAt(filepath.Join(dir, "n1", "server"))
 	node := func(more ...string) string {
 		return program.Messages(t, append([]string{"pki", "node", "--dir", dir, "--id", "n1"}, more...)...)
 	}
@@ -136,7 +136,7 @@ func TestReplacedFilesKeepOwnerModeAndLinks(t *testing.T) {
 		assert.EqualValues(t, 1234, info.Sys().(*syscall.Stat_t).Uid)
 		assert.EqualValues(t, 1235, info.Sys().(*syscall.Stat_t).Gid)
 	}
-	load(t, KeyPairAt(filepath.Join(dir, "n1", "server")))
+	load(t, ca.KeyPairAt(filepath.Join(dir, "n1", "server")))
 }
 
 func TestDevKeepsTheNamesOfItsServers(t *testing.T) {

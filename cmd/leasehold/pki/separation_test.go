@@ -103,7 +103,7 @@ func TestIntermediatesOfOneRootStayApart(t *testing.T) {
 		assert.Equal(t, one.users, c.holds("n1/server-ca.crt"))
 
 		assert.Empty(t, program.Messages(t, "pki", "user", "--dir", c.dir, "--user", "n2"))
-		server, peer, user := KeyPairAt(c.path("n1/server")), KeyPairAt(c.path("n1/peer")), KeyPairAt(c.path("users/n2"))
+		server, peer, user := ca.KeyPairAt(c.path("n1/server")), ca.KeyPairAt(c.path("n1/peer")), ca.KeyPairAt(c.path("users/n2"))
 		handshake(t, server, c.path("n1/server-ca.crt"), user, c.path("n1/ca.crt"), "host1")
 		handshake(t, peer, c.path("n1/peer-ca.crt"), peer, c.path("n1/peer-ca.crt"), "n1")
 		assert.Error(t, tryHandshake(t, peer, c.path("n1/peer-ca.crt"), user, c.path("n1/peer-ca.crt"), "n1"), "a user is no node")
