@@ -21,7 +21,7 @@ run: ## Build the server, then run three nodes on loopback until interrupted (DI
 # process starve each other on a busy machine. The longest packages start first.
 test: ## Run the quick tests of the server and the commands; needs no root and no installation
 	@echo "compiling the tests"; $(call compile-tier,quick,./...)
-	@$(call test-tier,quick,./httpapi/conformance ./cmd/leasehold ./cmd/leasehold/serve ./cluster ./httpapi ./...,-p 6 -parallel 4 -timeout 20m)
+	@$(call test-tier,quick,./httpapi/conformance ./cmd/leasehold ./cmd/leasehold/internal/serve ./cluster ./httpapi ./...,-p 6 -parallel 4 -timeout 20m)
 	@echo "The quick tests passed. They leave out the long scenarios, leaselock and the chaos harness (make test-extended),"
 	@echo "real clients such as kubectl (make e2e), and the packages, the Helm chart and Kubernetes (see make help)."
 

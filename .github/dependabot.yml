@@ -2,7 +2,7 @@
 version: 2
 updates:
   - package-ecosystem: gomod
-    directories: [/, /cmd/leasehold/test/chart, /cmd/leasehold/test/e2e, /cmd/leasehold/test/kubernetes, /cmd/leasehold/release]
+    directories: [/, /cmd/leasehold/test/chart, /cmd/leasehold/test/e2e, /cmd/leasehold/test/kubernetes, /cmd/release]
     schedule: {interval: monthly}
     groups:
       # The Raft libraries are reviewed one at a time: see docs/internals/raft-library.md.

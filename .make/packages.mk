@@ -2,7 +2,7 @@
 
 E2E     := cmd/leasehold/test/e2e
 KUBE    := cmd/leasehold/test/kubernetes
-RELEASE := cmd/leasehold/release
+RELEASE := cmd/release
 CHART   := cmd/leasehold/test/chart
 LOCK    := cmd/leasehold/leaselock
 # Not among MODULES, so that CI does not download cert-manager. make cert-manager-test lints it.
@@ -20,7 +20,7 @@ SEEDED := jepsenbugs,grpcnotrace
 TAGGED  = $(call packages-with,^//go:build.*jepsenbugs,fsm cluster httpapi cmd jepsen)
 
 # $(call tier,NAME,PACKAGES) prints the arguments with which go test runs a tier. Each test's file names its tier: see docs/internals/testing.md.
-tier = $(GO) run ./cmd/leasehold/internal/tier $1 $2
+tier = $(GO) run ./cmd/internal/testkit/tier $1 $2
 # $(call test-tier,NAME,PACKAGES,FLAGS) runs those tests.
 test-tier = selected=$$($(call tier,$1,$2)) && $(GOTEST) $3 $$selected
 # $(call compile-tier,NAME,PACKAGES,FLAGS) compiles their libraries, which would starve running tests, and which concurrent go commands would repeat.

@@ -48,7 +48,7 @@ seeded: ## Test that each seeded bug violates its guarantee
 
 darwin: export GOGC = 400
 darwin: ## Check that every module and its tests compile for macOS; make nightly-darwin also vets them
-	$(GO) run ./cmd/leasehold/internal/typecheck darwin/arm64 $(MODULES)
+	$(GO) run ./cmd/internal/testkit/typecheck darwin/arm64 $(MODULES)
 
 FUZZER := bin/test/fuzz.test
 # In executions rather than in time: a run that its time ends is sometimes reported as one that failed. Go's minimising of

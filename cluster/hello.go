@@ -10,11 +10,11 @@ import (
 	"path/filepath"
 	"sync"
 
+	"github.com/leasehold/leasehold/cluster/durable"
 	"github.com/leasehold/leasehold/cluster/internal/datadir"
 	"github.com/leasehold/leasehold/cluster/internal/peerport"
 	"github.com/leasehold/leasehold/cluster/internal/trust"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/durable"
 )
 
 // hello is the first frame in each direction of an RPC connection. It identifies the sender, and the node that the sender expects at the

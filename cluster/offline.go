@@ -6,9 +6,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leasehold/leasehold/cluster/backup"
 	"github.com/leasehold/leasehold/cluster/internal/datadir"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/backup"
 )
 
 var (

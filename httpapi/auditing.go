@@ -18,8 +18,8 @@ import (
 	"github.com/leasehold/leasehold/httpapi/audit"
 	"github.com/leasehold/leasehold/httpapi/auth"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
-	"github.com/leasehold/leasehold/httpapi/lease"
-	"github.com/leasehold/leasehold/httpapi/object"
+	"github.com/leasehold/leasehold/httpapi/kinds/lease"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 )
 
 // Audit annotations for a 401 response to a request with a client certificate. The subject is unverified: anyone can forge it.

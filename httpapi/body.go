@@ -10,8 +10,8 @@ import (
 
 	"github.com/leasehold/leasehold/httpapi/internal/bound"
 	"github.com/leasehold/leasehold/httpapi/internal/share"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/object"
 )
 
 // maxBody is the size limit for one request body, in bytes. Config.MaxBodyBytes, in contrast, limits the total for all requests.

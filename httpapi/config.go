@@ -11,7 +11,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/leasehold/leasehold/cluster"
-	"github.com/leasehold/leasehold/cluster/follow"
+	"github.com/leasehold/leasehold/cluster/changefeed"
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/httpapi/audit"
 	"github.com/leasehold/leasehold/httpapi/auth"
@@ -64,9 +64,9 @@ type Config struct {
 	// Tracer creates the spans of requests for stored objects. Nil disables tracing.
 	Tracer trace.Tracer
 
-	// Follower notifies watches of changes to the store. It has nothing to do with a Raft follower. All servers of a node should share one. If it is
+	// Dispatcher notifies watches of changes to the store. All servers of a node should share one. If it is
 	// nil, New creates one.
-	Follower *follow.Follower
+	Dispatcher *changefeed.Dispatcher
 
 	// Extra contains the endpoints that are not part of the Kubernetes API, by path. Users need permission for the non-resource URL.
 	Extra map[string]Extra

@@ -8,8 +8,8 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
-	"github.com/leasehold/leasehold/httpapi/namespace"
-	"github.com/leasehold/leasehold/httpapi/object"
+	"github.com/leasehold/leasehold/httpapi/kinds/namespace"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 )
 
 // maxGenerateNameAttempts is how many names create tries for one generateName before it reports a conflict.

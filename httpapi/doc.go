@@ -4,7 +4,7 @@
 //
 //   - Parse: routes.find derives a requestInfo from the path and the method, and authenticate derives an identity from the credentials.
 //   - Decide: internal/decide applies Kubernetes' rules to the stored object and the request body, and returns the object to write.
-//   - Commit: cluster/store proposes the write, and repeats Decide after a conflict. cluster/follow wakes the affected watches.
+//   - Commit: cluster/store proposes the write, and repeats Decide after a conflict. cluster/changefeed wakes the affected watches.
 //   - Respond: respond.go, or watch.go for a watch, writes to the client. Only errors.go converts errors into a Status.
 //
 // write.go describes the steps of a write, and read.go those of a read. server.go constructs the server.

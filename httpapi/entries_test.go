@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/httpapi/fieldmanager"
+	"github.com/leasehold/leasehold/httpapi/internal/fieldmanager"
 )
 
 // A body of 3 MiB can hold so many labels, finalizers or owners that computing the field ownership would take too long.

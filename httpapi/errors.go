@@ -15,12 +15,12 @@ import (
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm/seeded"
 	"github.com/leasehold/leasehold/httpapi/auth"
-	"github.com/leasehold/leasehold/httpapi/fieldmanager"
 	"github.com/leasehold/leasehold/httpapi/internal/bound"
+	"github.com/leasehold/leasehold/httpapi/internal/fieldmanager"
+	"github.com/leasehold/leasehold/httpapi/internal/patch"
 	"github.com/leasehold/leasehold/httpapi/internal/share"
+	"github.com/leasehold/leasehold/httpapi/kinds/review"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/patch"
-	"github.com/leasehold/leasehold/httpapi/review"
 )
 
 // Errors that the request pipeline returns. statusOf maps them to status codes.

@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/httpapi/event"
+	"github.com/leasehold/leasehold/httpapi/kinds/event"
 	"github.com/leasehold/leasehold/httpapi/media"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
-	"github.com/leasehold/leasehold/httpapi/namespace"
+	"github.com/leasehold/leasehold/httpapi/kinds/namespace"
 )
 
 // A namespace exists if its Namespace object is stored, if it contains an object, or if it is built in, like "default". A namespace

@@ -11,7 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
-	"github.com/leasehold/leasehold/httpapi/lease"
+	"github.com/leasehold/leasehold/httpapi/kinds/lease"
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 

@@ -13,10 +13,10 @@ import (
 	labelselector "k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/leasehold/leasehold/cluster/follow"
+	"github.com/leasehold/leasehold/cluster/changefeed"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
-	"github.com/leasehold/leasehold/httpapi/shard"
+	"github.com/leasehold/leasehold/httpapi/internal/shard"
 )
 
 // listOptions are the validated query parameters of a list, a watch or a deletion of a collection.
@@ -192,10 +192,10 @@ func parseGetVersion(query url.Values) (resourceVersion string, revision uint64,
 }
 
 // watchedKeys returns the range of keys whose changes must wake a watch with this selector.
-func (s *selector) watchedKeys() follow.Interest {
+func (s *selector) watchedKeys() changefeed.Interest {
 	resource := s.kind.Resource.Resource
 	if s.namespace == "" {
-		return follow.Interest{Resource: resource}
+		return changefeed.Interest{Resource: resource}
 	}
-	return follow.Interest{Resource: resource, Namespace: s.namespace, Name: s.name}
+	return changefeed.Interest{Resource: resource, Namespace: s.namespace, Name: s.name}
 }

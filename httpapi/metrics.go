@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/leasehold/leasehold/cluster/follow"
+	"github.com/leasehold/leasehold/cluster/changefeed"
 )
 
 // metrics contains the API's metrics. They have kube-apiserver's names, so that its dashboards, recording rules and alerts work here.
@@ -21,8 +21,8 @@ type metrics struct {
 	auth     *authMetrics
 }
 
-// newMetrics registers the API's metrics. It also registers the follow.Follower, process and Go collectors unless they are already registered.
-func newMetrics(registry *prometheus.Registry, l *limits, watchDispatcher *follow.Follower) (*metrics, error) {
+// newMetrics registers the API's metrics. It also registers the changefeed.Dispatcher, process and Go collectors unless they are already registered.
+func newMetrics(registry *prometheus.Registry, l *limits, watchDispatcher *changefeed.Dispatcher) (*metrics, error) {
 	m := &metrics{
 		handler:  promhttp.HandlerFor(registry, promhttp.HandlerOpts{}),
 		requests: newRequestMetrics(),

@@ -8,7 +8,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
-	"github.com/leasehold/leasehold/httpapi/namespace"
+	"github.com/leasehold/leasehold/httpapi/kinds/namespace"
 )
 
 func (s *server) addNamespaces(table *routes, kinds decide.NamespaceKinds) {

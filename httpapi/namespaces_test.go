@@ -18,7 +18,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/httpapi/namespace"
+	"github.com/leasehold/leasehold/httpapi/kinds/namespace"
 )
 
 const namespacesPath = "/api/v1/namespaces"

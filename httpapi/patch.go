@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/internal/bound"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
+	"github.com/leasehold/leasehold/httpapi/internal/patch"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/patch"
 )
 
 // patch handles PATCH: JSON patch, merge patch, strategic merge patch and server-side apply.

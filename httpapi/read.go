@@ -20,7 +20,7 @@ import (
 //     linearizableState, which waits for a read barrier and so needs a quorum. With one it calls stateNotOlderThan, which contacts no other
 //     node. A list at an exact revision, such as a continued list, calls stateAt.
 //  2. The handler reads its objects from that state. A state is immutable, so this needs no lock.
-//  3. render.go encodes the objects and respond.go sends them. A watch then streams the changes that it reads through cluster/follow.
+//  3. render.go encodes the objects and respond.go sends them. A watch then streams the changes that it reads through cluster/changefeed.
 
 // revisionWaitTimeout limits how long a read waits for a revision that this node has not reached yet.
 const revisionWaitTimeout = 3 * time.Second

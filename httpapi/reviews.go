@@ -12,9 +12,9 @@ import (
 	"github.com/leasehold/leasehold/httpapi/auth"
 	"github.com/leasehold/leasehold/httpapi/discovery"
 	"github.com/leasehold/leasehold/httpapi/internal/bound"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
+	"github.com/leasehold/leasehold/httpapi/kinds/review"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/object"
-	"github.com/leasehold/leasehold/httpapi/review"
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 

@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
 
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
+	"github.com/leasehold/leasehold/httpapi/kinds/review"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/object"
-	"github.com/leasehold/leasehold/httpapi/review"
 )
 
 // FuzzReviews sends reviews with any body in every encoding. The server answers them, or refuses them with a 4xx, and stores nothing.

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/time/rate"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/leasehold/leasehold/cluster/follow"
+	"github.com/leasehold/leasehold/cluster/changefeed"
 	"github.com/leasehold/leasehold/httpapi/discovery"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
 	"github.com/leasehold/leasehold/httpapi/media"
@@ -32,7 +32,7 @@ type server struct {
 	jsonCache       jsonCache
 	wasReady        atomic.Bool    // the store has been ready at least once; set by the readiness method
 	revokedLogLimit rate.Sometimes // rate-limits the warning about revoked certificates
-	watchDispatcher *follow.Follower
+	watchDispatcher *changefeed.Dispatcher
 }
 
 // New returns the handler that serves the API from store.
@@ -53,10 +53,10 @@ func New(config Config, store Store) (http.Handler, error) {
 
 		jsonCache:       jsonCache{limit: func() int { return jsonCacheLimit(store.State(), config.MaxCacheBytes) }},
 		revokedLogLimit: rate.Sometimes{Interval: revokedLogInterval},
-		watchDispatcher: config.Follower,
+		watchDispatcher: config.Dispatcher,
 	}
 	if s.watchDispatcher == nil {
-		s.watchDispatcher = follow.New(store)
+		s.watchDispatcher = changefeed.New(store)
 	}
 	documents, err := config.Documents, error(nil)
 	if documents == nil || config.CBOR {

@@ -16,8 +16,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/internal/shard"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/shard"
 )
 
 func sharded(c *Config) { c.ShardedListAndWatch = true }

@@ -2,8 +2,8 @@ package httpapi
 
 import (
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/httpapi/fieldmanager"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
+	"github.com/leasehold/leasehold/httpapi/internal/fieldmanager"
 )
 
 // update replaces an object, or creates it if it does not exist. A replacement must carry the resourceVersion that it is based on. If the object does not

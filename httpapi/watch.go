@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/leasehold/leasehold/cluster"
-	"github.com/leasehold/leasehold/cluster/follow"
+	"github.com/leasehold/leasehold/cluster/changefeed"
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/fsm/seeded"
@@ -25,8 +25,8 @@ import (
 // the client falls so far behind that this position is compacted, the watch terminates with 410 (Expired).
 type watch struct {
 	server        *server
-	watchedKeys   follow.Interest // the keys whose changes wake this watch
-	reader        *follow.Reader  // the watch's position in the history; set by run
+	watchedKeys   changefeed.Interest // the keys whose changes wake this watch
+	reader        *changefeed.Reader  // the watch's position in the history; set by run
 	format        responseFormat
 	selector      selector
 	eventWriter   eventWriter
@@ -93,7 +93,7 @@ func (s *server) watch(q *request) (*response, error) {
 	return w.prepare(q, options)
 }
 
-func (s *server) newWatch(q *request, options *listOptions, watchedKeys follow.Interest) *watch {
+func (s *server) newWatch(q *request, options *listOptions, watchedKeys changefeed.Interest) *watch {
 	return &watch{
 		server: s, watchedKeys: watchedKeys, format: q.format, selector: options.selector,
 		throttle:   watchThrottle{request: q},
@@ -170,7 +170,7 @@ func (w *watch) serve(ctx context.Context, q *request, out http.ResponseWriter, 
 	openWatches.Inc()
 	defer openWatches.Dec()
 	control := http.NewResponseController(out)
-	_ = control.SetWriteDeadline(time.Time{}) // no write timeout: follow.Follower aborts watches whose clients stop reading
+	_ = control.SetWriteDeadline(time.Time{}) // no write timeout: changefeed.Dispatcher aborts watches whose clients stop reading
 	if isWebSocket(q.http) {
 		serveWebSocket(ctx, q, out, func(ctx context.Context, socket watchTransport) { w.run(ctx, socket, initial) })
 		return
@@ -247,7 +247,7 @@ func (w *watch) nextBookmark(now time.Time, interval time.Duration) time.Time {
 // catchUp sends all events in the history that the watch has not sent yet.
 func (w *watch) catchUp() error {
 	var filter keyfilter.Filter
-	if w.watchedKeys != follow.Namespaces { // a watch of namespaces cannot filter by key: creating or deleting any object can add or remove a namespace
+	if w.watchedKeys != changefeed.Namespaces { // a watch of namespaces cannot filter by key: creating or deleting any object can add or remove a namespace
 		filter = keyfilter.New(w.server.store, fsm.Key{Resource: w.watchedKeys.Resource, Namespace: w.watchedKeys.Namespace, Name: w.selector.name})
 	}
 	for {

@@ -316,7 +316,7 @@ func (r *record) events(t testing.TB) []string {
 	return events
 }
 
-// The limits of package follow.
+// The limits of package changefeed.
 const (
 	lastWait   = time.Second
 	stallCheck = time.Second

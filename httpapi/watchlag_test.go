@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/cluster/follow"
+	"github.com/leasehold/leasehold/cluster/changefeed"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -98,12 +98,12 @@ func TestAClientThatStopsReadingMakesTheLagGrow(t *testing.T) {
 	assert.NotEqual(t, "leasehold_watch_delivery_seconds_count 0", told[0])
 }
 
-func TestServersOfANodeShareAFollower(t *testing.T) {
+func TestServersOfANodeShareADispatcher(t *testing.T) {
 	store := newOneNode(t)
-	shared := follow.New(store)
+	shared := changefeed.New(store)
 	registry := prometheus.NewRegistry()
 	require.NoError(t, registry.Register(shared)) // as another server does
-	handler, err := New(Config{Authenticator: knownTokens(), Follower: shared, Metrics: registry}, store)
+	handler, err := New(Config{Authenticator: knownTokens(), Dispatcher: shared, Metrics: registry}, store)
 	require.NoError(t, err)
 	assert.Same(t, shared, handler.(*server).watchDispatcher)
 }

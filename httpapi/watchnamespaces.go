@@ -3,11 +3,11 @@ package httpapi
 import (
 	"errors"
 
-	"github.com/leasehold/leasehold/cluster/follow"
+	"github.com/leasehold/leasehold/cluster/changefeed"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
+	"github.com/leasehold/leasehold/httpapi/kinds/namespace"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/namespace"
 )
 
 // watchNamespaces streams the changes to namespaces. An implicit namespace (one without a stored Namespace object) is ADDED when its first object is created,
@@ -17,7 +17,7 @@ func (s *server) watchNamespaces(q *request) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := s.newWatch(q, options, follow.Namespaces)
+	w := s.newWatch(q, options, changefeed.Namespaces)
 	w.eventWriter = &namespaceEventWriter{objectEventWriter: objectEventWriter{w}}
 	return w.prepare(q, options)
 }

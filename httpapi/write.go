@@ -9,8 +9,8 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/httpapi/fieldmanager"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
+	"github.com/leasehold/leasehold/httpapi/internal/fieldmanager"
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 

@@ -21,7 +21,7 @@ func NewEntry(kind string, began time.Time, seed uint64) ledger.Entry {
 
 // Paths in the repository: the file that sets the version, and the directory that gets an entry after each release.
 const (
-	versionFile = "cmd/leasehold/internal/version/version.go"
+	versionFile = "cmd/internal/version/version.go"
 	releasedDir = "cmd/leasehold/testdata/released/"
 )
 

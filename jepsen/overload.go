@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/jepsen/check"
+	"github.com/leasehold/leasehold/jepsen/internal/wait"
 	"github.com/leasehold/leasehold/jepsen/nemesis"
-	"github.com/leasehold/leasehold/jepsen/wait"
 )
 
 // On an overloaded machine a timeout does not prove a fault of Leasehold: the harness's own network stands still, and elections time out.

@@ -17,10 +17,10 @@ import (
 
 	"github.com/leasehold/leasehold/jepsen/check"
 	"github.com/leasehold/leasehold/jepsen/history"
+	"github.com/leasehold/leasehold/jepsen/internal/wait"
 	"github.com/leasehold/leasehold/jepsen/ledger"
 	"github.com/leasehold/leasehold/jepsen/nemesis"
 	"github.com/leasehold/leasehold/jepsen/report"
-	"github.com/leasehold/leasehold/jepsen/wait"
 	"github.com/leasehold/leasehold/jepsen/workload"
 )
 

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/commandtest"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/commandtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"

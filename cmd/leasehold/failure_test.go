@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/pki"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup"
 )
 
 // failing returns the standard error of a command that must fail.
@@ -34,7 +34,7 @@ func TestAFailedStartIsLoggedInJSON(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { taken.Close() })
 	dir := t.TempDir()
-	_, err = pki.Make(dir, []string{"n1"}, time.Now())
+	_, err = setup.Make(dir, []string{"n1"}, time.Now())
 	require.NoError(t, err)
 	at := func(name string) string { return filepath.Join(dir, name) }
 	write := func(name, text string) string {

@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/settings"
+	"github.com/leasehold/leasehold/cmd/internal/settings"
 )
 
 var updateFlagReference = flag.Bool("update", false, "write docs/reference/flags.md anew")

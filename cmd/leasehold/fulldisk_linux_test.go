@@ -19,8 +19,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
-	"github.com/leasehold/leasehold/cmd/leasehold/serve"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/serve"
 )
 
 // smallNode is a cluster of one node on a volume of 100 MiB.

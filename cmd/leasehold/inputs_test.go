@@ -21,10 +21,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/cluster"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
-	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
+	"github.com/leasehold/leasehold/cluster/backup"
+	"github.com/leasehold/leasehold/cmd/internal/admin"
+	"github.com/leasehold/leasehold/cmd/internal/kubeconfig"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/backup"
 	"github.com/leasehold/leasehold/httpapi/etcd"
 )
 

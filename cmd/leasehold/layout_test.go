@@ -3,9 +3,8 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
-	"errors"
-	"io"
 	"os"
 	"os/exec"
 	"slices"
@@ -39,12 +38,10 @@ var exceptions = map[string][]string{
 // ends in /... includes the packages below it; one that ends in /* means only those.
 type ban struct{ from, to, except, why string }
 
-const commandPackages = "cmd/leasehold/bench cmd/leasehold/dev cmd/leasehold/leases cmd/leasehold/operate cmd/leasehold/proxy cmd/leasehold/serve"
-
 var bans = []ban{
-	{from: "cluster/internal/...", to: "cluster/...", except: "cluster/internal/...", why: "an internal package is understood without the node"},
-	{from: "cluster", to: "cluster/store cluster/follow", why: "the node does not know its users"},
-	{from: "cluster/follow", to: "cluster/... net/http", except: "cluster/internal/vary", why: "it reads only the history, for any protocol"},
+	{from: "cluster/internal/...", to: "cluster/...", except: "cluster/internal/... cluster/backup cluster/durable", why: "an internal package is understood without the node"},
+	{from: "cluster", to: "cluster/store cluster/changefeed", why: "the node does not know its users"},
+	{from: "cluster/changefeed", to: "cluster/... net/http", except: "cluster/internal/vary", why: "it reads only the history, for any protocol"},
 	{from: "cluster/store", to: "cluster/internal/... net/http", why: "it uses only the node's exported methods, for any protocol"},
 	{from: "cluster/... fsm/...", to: "k8s.io/... sigs.k8s.io/...", why: "the rules of Kubernetes belong to httpapi"},
 	{from: "httpapi/...", to: "httpapi", why: "the packages below httpapi work without a server"},
@@ -53,11 +50,21 @@ var bans = []ban{
 		why: "a decision needs no store, user, clock, network or file",
 	},
 	{from: "fsm/... cluster/... httpapi/...", to: "github.com/spf13/...", why: "only commands read flags"},
-	{from: "cmd/leasehold/... httpapi/...", to: "k8s.io/client-go/kubernetes/...", why: "it links all Kubernetes types into every process"},
-	{from: "cmd/leasehold/internal/site cmd/leasehold/internal/ca cmd/leasehold/internal/fileset", to: "github.com/spf13/...", why: "pki has their commands"},
-	// pki and kubernetes are missing from commandPackages because other commands make certificates and manifests with them.
-	{from: "cmd/leasehold/*", to: commandPackages, why: "only package main puts commands together"},
+	{from: "cmd/leasehold/... cmd/internal/... httpapi/...", to: "k8s.io/client-go/kubernetes/...", why: "it links all Kubernetes types into every process"},
+	{from: "cmd/leasehold/internal/setup/pkidir cmd/leasehold/internal/setup/ca cmd/leasehold/internal/setup/fileset", to: "github.com/spf13/...", why: "setup has their commands"},
+	{from: "cluster/backup cluster/durable", to: "cluster/...", except: "cluster/durable", why: "they work on files, without a node"},
 }
+
+// The directories of docs/internals/architecture.md.
+const (
+	commandsDir = "cmd/leasehold/internal/"
+	sharedDir   = "cmd/internal/"
+	testkitDir  = "cmd/internal/testkit/"
+	suitesDir   = "cmd/leasehold/test/"
+)
+
+// commandImports has the only commands that import others.
+var commandImports = map[string][]string{"dev": {"setup", "kubernetes"}}
 
 // topLevel is everything that the repository's root may hold.
 var topLevel = []string{
@@ -68,38 +75,83 @@ var topLevel = []string{
 // goPackage is the part of go list -json that matters here.
 type goPackage struct {
 	ImportPath   string
+	Name         string
+	Deps         []string
 	Imports      []string
 	TestImports  []string
 	XTestImports []string
 }
 
-func TestLayoutImportsGoDown(t *testing.T) {
-	list := exec.Command("go", "list", "-json=ImportPath,Imports,TestImports,XTestImports", module+"/...")
-	out, err := list.Output()
+// listPackages returns the packages of the main module.
+func listPackages(t *testing.T) (packages []goPackage) {
+	t.Helper()
+	out, err := exec.Command("go", "list", "-json=ImportPath,Name,Deps,Imports,TestImports,XTestImports", module+"/...").Output()
 	require.NoError(t, err)
-
-	decoder := json.NewDecoder(strings.NewReader(string(out)))
-	seen := 0
-	for {
+	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
 		var p goPackage
-		err := decoder.Decode(&p)
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		require.NoError(t, err)
-		seen++
-		for _, fault := range forbiddenImports(p) {
-			assert.Fail(t, fault)
+		require.NoError(t, decoder.Decode(&p))
+		packages = append(packages, p)
+	}
+	require.Greater(t, len(packages), len(rooms), "go list found too little to check")
+	return packages
+}
+
+// Go cannot hide the packages of the other top-level directories, because these import each other.
+func TestLayoutOnlyThePublicPackagesOfCmdCanBeImported(t *testing.T) {
+	for _, p := range listPackages(t) {
+		dir := dirOf(p.ImportPath)
+		hidden := p.Name == "main" || strings.Contains(dir, "/internal/") || strings.HasPrefix(dir, suitesDir)
+		if roomOf(p.ImportPath) == "cmd" && !hidden {
+			assert.Contains(t, publicPackages, dir, "move it below %s or %s", commandsDir, sharedDir)
 		}
 	}
-	require.Greater(t, seen, 4, "go list found too little to check")
+}
+
+func TestLayoutEachDirectoryOfInternalIsACommand(t *testing.T) {
+	source, err := os.ReadFile("main.go")
+	require.NoError(t, err)
+	directories, err := os.ReadDir("internal")
+	require.NoError(t, err)
+	for _, dir := range directories {
+		if dir.Name() != "help" {
+			assert.Regexp(t, `\b`+dir.Name()+`\.\w*Command\(`, string(source), "main.go has no command of %s", commandsDir+dir.Name())
+		}
+	}
+}
+
+func TestLayoutSharedCodeHasSeveralUsers(t *testing.T) {
+	packages := listPackages(t)
+	users := map[string]map[string]bool{} // the commands that depend on each package
+	for _, p := range packages {
+		command := commandOf(p.ImportPath)
+		if command == "" || commandImports[command] != nil {
+			continue // a command that imports others would count as a user of all that they use
+		}
+		for _, used := range p.Deps {
+			if users[used] == nil {
+				users[used] = map[string]bool{}
+			}
+			users[used][command] = true
+		}
+	}
+	for _, p := range packages {
+		if dir := dirOf(p.ImportPath); strings.HasPrefix(dir, sharedDir) && !strings.HasPrefix(dir, testkitDir) {
+			assert.Greater(t, len(users[p.ImportPath]), 1, "move %s below the only command that uses it: %v", dir, users[p.ImportPath])
+		}
+	}
+}
+
+func TestLayoutImportsGoDown(t *testing.T) {
+	for _, p := range listPackages(t) {
+		assert.Empty(t, forbiddenImports(p))
+	}
 }
 
 func TestLayoutCheckSeesAnUpwardImport(t *testing.T) {
 	upward := goPackage{ImportPath: module + "/fsm", Imports: []string{"fmt", module + "/cluster"}}
 	assert.Len(t, forbiddenImports(upward), 1)
 
-	throughTest := goPackage{ImportPath: module + "/jepsen/check", XTestImports: []string{module + "/httpapi/lease"}}
+	throughTest := goPackage{ImportPath: module + "/jepsen/check", XTestImports: []string{module + "/httpapi/kinds/lease"}}
 	assert.Len(t, forbiddenImports(throughTest), 1)
 
 	nowhere := goPackage{ImportPath: module + "/util", Imports: []string{"fmt"}}
@@ -108,7 +160,7 @@ func TestLayoutCheckSeesAnUpwardImport(t *testing.T) {
 	simulator := goPackage{ImportPath: module + "/jepsen/sim", Imports: []string{module + "/cluster", module + "/fsm"}}
 	assert.Empty(t, forbiddenImports(simulator))
 
-	fine := goPackage{ImportPath: module + "/cmd/leasehold", Imports: []string{module + "/cmd/leasehold/bench", module + "/fsm"}}
+	fine := goPackage{ImportPath: module + "/cmd/leasehold", Imports: []string{module + "/cmd/leasehold/internal/bench", module + "/fsm"}}
 	assert.Empty(t, forbiddenImports(fine))
 }
 
@@ -117,7 +169,10 @@ func TestLayoutCheckSeesABannedImport(t *testing.T) {
 		"cluster/internal/rpc":         module + "/cluster",
 		"httpapi/controllers":          module + "/httpapi",
 		"httpapi/internal/decide":      "net/http",
-		"cmd/leasehold/internal/admin": module + "/cmd/leasehold/serve",
+		"cmd/internal/admin":           module + "/cmd/internal/testkit/devtest",
+		"cmd/leasehold/internal/serve": module + "/cmd/leasehold/internal/setup/ca",
+		"cmd/leasehold/internal/dev":   module + "/cmd/leasehold/internal/serve",
+		"cmd/leasehold/leaseholdtest":  module + "/cmd/leasehold/internal/serve",
 		"fsm":                          "k8s.io/api/core/v1",
 	} {
 		assert.Len(t, forbiddenImports(goPackage{ImportPath: module + "/" + from, Imports: []string{to}}), 1, from)
@@ -149,7 +204,7 @@ func forbiddenImports(p goPackage) []string {
 	if !known {
 		return []string{p.ImportPath + " lies in no known room"}
 	}
-	allowed = slices.Concat(allowed, exceptions[strings.TrimPrefix(p.ImportPath, module+"/")])
+	allowed = slices.Concat(allowed, exceptions[dirOf(p.ImportPath)])
 	var faults []string
 	for _, imported := range slices.Concat(p.Imports, p.TestImports, p.XTestImports) {
 		room := roomOf(imported)
@@ -163,13 +218,38 @@ func forbiddenImports(p goPackage) []string {
 				faults = append(faults, p.ImportPath+" must not import "+imported+": "+b.why)
 			}
 		}
+		if !mayImportCommand(p.ImportPath, commandOf(imported)) {
+			faults = append(faults, p.ImportPath+" must not import "+imported+": only package main puts commands together")
+		}
+		if strings.HasPrefix(dirOf(imported), testkitDir) && !strings.HasPrefix(dirOf(p.ImportPath), testkitDir) {
+			faults = append(faults, p.ImportPath+" must not import "+imported+": it is only for tests")
+		}
 	}
 	return faults
 }
 
+// mayImportCommand reports whether a package may import those of a command. An empty command stands for any other package.
+func mayImportCommand(importPath, command string) bool {
+	own := commandOf(importPath)
+	return command == "" || command == own || dirOf(importPath) == "cmd/leasehold" || slices.Contains(commandImports[own], command)
+}
+
+// commandOf returns the directory in commandsDir that holds a package, or "" if the package is elsewhere.
+func commandOf(importPath string) string {
+	below, found := strings.CutPrefix(dirOf(importPath), commandsDir)
+	if !found {
+		return ""
+	}
+	command, _, _ := strings.Cut(below, "/")
+	return command
+}
+
+// dirOf returns the directory of a package of this module, and the import path of any other.
+func dirOf(importPath string) string { return strings.TrimPrefix(importPath, module+"/") }
+
 // matchesPackage reports whether a field of a ban includes importPath.
 func matchesPackage(patterns, importPath string) bool {
-	path := strings.TrimPrefix(importPath, module+"/")
+	path := dirOf(importPath)
 	return slices.ContainsFunc(strings.Fields(patterns), func(pattern string) bool {
 		if dir, ok := strings.CutSuffix(pattern, "..."); ok {
 			return strings.HasPrefix(path+"/", dir)

@@ -12,20 +12,20 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/bench"
-	"github.com/leasehold/leasehold/cmd/leasehold/dev"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/chart"
+	"github.com/leasehold/leasehold/cmd/internal/process"
+	"github.com/leasehold/leasehold/cmd/internal/version"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/bench"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/help"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/hostconfig"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/kubernetes"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/leases"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/process"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
-	"github.com/leasehold/leasehold/cmd/leasehold/kubernetes"
-	"github.com/leasehold/leasehold/cmd/leasehold/leases"
-	"github.com/leasehold/leasehold/cmd/leasehold/operate"
-	"github.com/leasehold/leasehold/cmd/leasehold/pki"
-	"github.com/leasehold/leasehold/cmd/leasehold/proxy"
-	"github.com/leasehold/leasehold/cmd/leasehold/serve"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/operate"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/proxy"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/serve"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/chart"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/hostconfig"
 )
 
 // Only init is sure to run on the main thread, whose parent-death signal must survive the exec.
@@ -68,7 +68,7 @@ func rootCommand() *cobra.Command {
 		SilenceErrors: true,
 	}
 	checks := hostconfig.Checks{Node: serve.CheckFile, NodeOnHost: serve.CheckFileOnHost, Proxy: proxy.Command}
-	config := pki.ConfigCommand(checks.Anywhere)
+	config := setup.ConfigCommand(checks.Anywhere)
 	config.AddCommand(hostconfig.InstallCommand(checks), hostconfig.ExportCommand())
 	root.AddCommand(
 		bench.Command(),
@@ -76,13 +76,13 @@ func rootCommand() *cobra.Command {
 		operate.ClusterCommand(serve.NodeFlags),
 		config,
 		dev.Command(),
-		pki.InitCommand(),
-		pki.KubeconfigCommand(),
+		setup.InitCommand(),
+		setup.KubeconfigCommand(),
 		kubernetes.Command(),
 		leases.Command(),
 		lock.Command(),
 		operate.MoveCommand(),
-		pki.Command(),
+		setup.Command(),
 		proxy.Command(),
 		operate.RecoverCommand(),
 		operate.RepairCommand(),

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/commandtest"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/commandtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 )
 
 // beLeasehold is an environment variable that makes the test binary run as the command leasehold. With it, tests start real processes

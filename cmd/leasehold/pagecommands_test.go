@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/manual"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/staticpod"
+	"github.com/leasehold/leasehold/cmd/internal/staticpod"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 )
 
 // TestPagesShowValidCommandLines parses each call of leasehold in the shell examples of the documentation.

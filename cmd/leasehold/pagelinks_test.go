@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/manual"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 )
 
 // TestLinksInPagesLeadSomewhere follows every relative link in the Markdown files, to its file and to its anchor.

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/manual"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 )
 
 // foreignMessages are the quotations that do not come from this version's source.
@@ -104,7 +104,7 @@ func productStrings(t *testing.T) string {
 		}
 		return err
 	}
-	for _, dir := range []string{"cluster", "cmd/leasehold", "fsm", "httpapi"} {
+	for _, dir := range []string{"cluster", "cmd/internal", "cmd/leasehold", "fsm", "httpapi"} {
 		require.NoError(t, filepath.WalkDir(filepath.Join(repository, dir), collect))
 	}
 	return texts.String()

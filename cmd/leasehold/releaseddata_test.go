@@ -21,9 +21,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/dev"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+	"github.com/leasehold/leasehold/cmd/internal/admin"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev"
 )
 
 // released has a directory for each release, written by that release (releasedwrite_test.go):

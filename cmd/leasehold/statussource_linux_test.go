@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/admin"
+	"github.com/leasehold/leasehold/cmd/internal/admin"
 )
 
 // notTold is what a node says that is still starting.

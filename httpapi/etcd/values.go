@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/internal/bound"
 	"github.com/leasehold/leasehold/httpapi/internal/storedas"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/object"
 )
 
 // envelope converts between kube-apiserver's values and stored objects. A value is "k8s\x00" and a runtime.Unknown with

@@ -18,12 +18,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/backup"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/backup"
 	"github.com/leasehold/leasehold/httpapi/controllers"
 	"github.com/leasehold/leasehold/httpapi/etcd"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/object"
 )
 
 const candidateKey = "/registry/leasecandidates/ns/a"

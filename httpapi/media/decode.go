@@ -16,10 +16,10 @@ import (
 	jsonserializer "k8s.io/apimachinery/pkg/runtime/serializer/json"
 	protobufserializer "k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 
-	"github.com/leasehold/leasehold/httpapi/candidate"
-	"github.com/leasehold/leasehold/httpapi/lease"
-	"github.com/leasehold/leasehold/httpapi/object"
-	"github.com/leasehold/leasehold/httpapi/review"
+	"github.com/leasehold/leasehold/httpapi/kinds/candidate"
+	"github.com/leasehold/leasehold/httpapi/kinds/lease"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
+	"github.com/leasehold/leasehold/httpapi/kinds/review"
 )
 
 // Validation decides what happens to unknown and duplicate fields in a body.

@@ -10,8 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/leasehold/leasehold/httpapi/event"
-	"github.com/leasehold/leasehold/httpapi/object"
+	"github.com/leasehold/leasehold/httpapi/kinds/event"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 )
 
 // Events returns the Codec of one of event.Kinds. Events are few, so their JSON is left to the generic decoder and to encoding/json.

@@ -12,9 +12,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	eventsv1 "k8s.io/api/events/v1"
 
-	"github.com/leasehold/leasehold/httpapi/event"
 	"github.com/leasehold/leasehold/httpapi/internal/fill"
-	"github.com/leasehold/leasehold/httpapi/object"
+	"github.com/leasehold/leasehold/httpapi/kinds/event"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 )
 
 // eachVariant runs a subtest for the object with every field set, and for each of its variants.

@@ -12,7 +12,7 @@ import (
 	jsonserializer "k8s.io/apimachinery/pkg/runtime/serializer/json"
 	"pgregory.net/rapid"
 
-	"github.com/leasehold/leasehold/httpapi/object"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 )
 
 // decodeLease decodes a body that must be a Lease if there is no error.

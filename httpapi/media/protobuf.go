@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/leasehold/leasehold/httpapi/internal/storedas"
-	"github.com/leasehold/leasehold/httpapi/object"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 )
 
 // Stored is an object as the store holds it: protobuf with an empty metadata.resourceVersion. Version is the resourceVersion that

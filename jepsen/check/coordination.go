@@ -7,8 +7,8 @@ import (
 
 	"github.com/blang/semver/v4"
 
-	"github.com/leasehold/leasehold/jepsen/english"
 	"github.com/leasehold/leasehold/jepsen/history"
+	"github.com/leasehold/leasehold/jepsen/internal/english"
 )
 
 // renewedWithin is how long ago, in nanoseconds, the holder of a coordinated lease may have renewed it. Holders renew every second or two.

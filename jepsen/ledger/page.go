@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/jepsen/check"
-	"github.com/leasehold/leasehold/jepsen/english"
+	"github.com/leasehold/leasehold/jepsen/internal/english"
 )
 
 type page struct{ bytes.Buffer }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/jepsen/english"
 	"github.com/leasehold/leasehold/jepsen/history"
+	"github.com/leasehold/leasehold/jepsen/internal/english"
 )
 
 // Count counts the faults of one kind.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/jepsen/wait"
+	"github.com/leasehold/leasehold/jepsen/internal/wait"
 )
 
 // startTime is how long a damaged node may take to answer, before it counts as refusing its files.

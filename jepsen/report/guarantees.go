@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/jepsen/check"
-	"github.com/leasehold/leasehold/jepsen/english"
 	"github.com/leasehold/leasehold/jepsen/history"
+	"github.com/leasehold/leasehold/jepsen/internal/english"
 )
 
 // Guarantee is what a run shows about one guarantee.

@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/leasehold/leasehold/jepsen/english"
 	"github.com/leasehold/leasehold/jepsen/history"
+	"github.com/leasehold/leasehold/jepsen/internal/english"
 )
 
 // status is one sample of a node.

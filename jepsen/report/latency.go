@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/jepsen/english"
 	"github.com/leasehold/leasehold/jepsen/history"
+	"github.com/leasehold/leasehold/jepsen/internal/english"
 )
 
 // operations are the kinds of operations in the order of their plots.

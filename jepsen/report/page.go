@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/jepsen/check"
-	"github.com/leasehold/leasehold/jepsen/english"
 	"github.com/leasehold/leasehold/jepsen/history"
+	"github.com/leasehold/leasehold/jepsen/internal/english"
 )
 
 //go:embed page.html

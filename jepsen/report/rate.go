@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/leasehold/leasehold/jepsen/english"
 	"github.com/leasehold/leasehold/jepsen/history"
+	"github.com/leasehold/leasehold/jepsen/internal/english"
 )
 
 // rateBins bounds the number of steps in a plot.

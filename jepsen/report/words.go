@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/jepsen/english"
 	"github.com/leasehold/leasehold/jepsen/history"
+	"github.com/leasehold/leasehold/jepsen/internal/english"
 )
 
 // at formats a time of the history, in nanoseconds since it began.

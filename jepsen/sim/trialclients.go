@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster"
-	"github.com/leasehold/leasehold/cluster/follow"
+	"github.com/leasehold/leasehold/cluster/changefeed"
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm"
 )
@@ -188,7 +188,7 @@ func (t *trial) watch() {
 // follow reads the changes after cursor from one node, at least up to until, and returns the last one's revision.
 func (t *trial) follow(ctx context.Context, p *process, cursor, until uint64) (uint64, error) {
 	end, _ := ctx.Deadline()
-	reader := follow.New(variedNode{p.node, t}).Read(follow.Interest{Resource: fleeting.Resource}, cursor, end, func() {})
+	reader := changefeed.New(variedNode{p.node, t}).Read(changefeed.Interest{Resource: fleeting.Resource}, cursor, end, func() {})
 	defer reader.Close()
 	for cursor < until {
 		events, err := reader.Next()
@@ -217,7 +217,7 @@ func (t *trial) follow(ctx context.Context, p *process, cursor, until uint64) (u
 	return cursor, nil
 }
 
-// variedNode lets package follow vary its constants.
+// variedNode lets package changefeed vary its constants.
 type variedNode struct {
 	*cluster.Node
 	trial *trial

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/leasehold/leasehold/jepsen/wait"
+	"github.com/leasehold/leasehold/jepsen/internal/wait"
 )
 
 // Front describes what stands between clients and nodes. The zero value is the server's command proxy, with its default flags.

@@ -26,7 +26,7 @@ const patience = 60 * time.Second
 
 const repository = "../.."
 
-// binary is the server: TEST_LEASEHOLD_BINARY, as in cmd/leasehold/internal/devtest, or else one that is built once for all tests.
+// binary is the server: TEST_LEASEHOLD_BINARY, as in cmd/internal/testkit/devtest, or else one that is built once for all tests.
 var binary string
 
 // visitServer opens the server and the directories of its sources, so that a change voids a cached result. A test must call it: go test

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/jepsen/internal/wait"
 	"github.com/leasehold/leasehold/jepsen/nemesis"
-	"github.com/leasehold/leasehold/jepsen/wait"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/leasehold/leasehold/jepsen/internal/wait"
 	"github.com/leasehold/leasehold/jepsen/nemesis"
-	"github.com/leasehold/leasehold/jepsen/wait"
 )
 
 // packetNetwork is the network of modes Root and UserNS. Each node has a network namespace with one interface. The harness reads the packets from

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/jepsen/wait"
+	"github.com/leasehold/leasehold/jepsen/internal/wait"
 )
 
 // proxyConn is one connection that passes through the harness. It has a stream in each direction, under the condition of that direction.

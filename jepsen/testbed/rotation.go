@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/jepsen/wait"
+	"github.com/leasehold/leasehold/jepsen/internal/wait"
 )
 
 // reloadTime is longer than a node needs to notice and use new certificate files, which must stay the same for a second.

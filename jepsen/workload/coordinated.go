@@ -14,7 +14,7 @@ import (
 	"k8s.io/client-go/tools/leaderelection"
 
 	"github.com/leasehold/leasehold/jepsen/history"
-	"github.com/leasehold/leasehold/jepsen/wait"
+	"github.com/leasehold/leasehold/jepsen/internal/wait"
 )
 
 const (

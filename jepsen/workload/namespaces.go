@@ -11,7 +11,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/leasehold/leasehold/jepsen/wait"
+	"github.com/leasehold/leasehold/jepsen/internal/wait"
 )
 
 const core = "/api/v1/namespaces"

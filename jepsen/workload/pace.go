@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/leasehold/leasehold/jepsen/wait"
+	"github.com/leasehold/leasehold/jepsen/internal/wait"
 )
 
 // maxLag is how far a client may fall behind its plan and still catch up. It skips what is further behind, so that a recovering cluster

@@ -8,8 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/leasehold/leasehold/cluster/durable"
 	"github.com/leasehold/leasehold/cluster/internal/lineage"
-	"github.com/leasehold/leasehold/fsm/durable"
 )
 
 // appliedFile names an entry that the node has applied. Raft does not store its commit index, so after a restart only this file tells

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/leasehold/leasehold/cluster/durable"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
-	"github.com/leasehold/leasehold/fsm/durable"
 )
 
 const (

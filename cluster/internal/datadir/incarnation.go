@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/leasehold/leasehold/cluster/durable"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
-	"github.com/leasehold/leasehold/fsm/durable"
 )
 
 const incarnationFile = "incarnation"

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/leasehold/leasehold/cluster/durable"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
-	"github.com/leasehold/leasehold/fsm/durable"
 )
 
 // Inspect returns an error if node id could not start with the existing data directory dir. It reads what a start reads

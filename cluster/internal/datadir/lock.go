@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/leasehold/leasehold/cluster/durable"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
-	"github.com/leasehold/leasehold/fsm/durable"
 )
 
 // lockFile is the file that a process keeps locked while it uses a data directory. Bolt locks its own file, but a

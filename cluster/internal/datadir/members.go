@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/leasehold/leasehold/fsm/durable"
+	"github.com/leasehold/leasehold/cluster/durable"
 )
 
 // MembersFile is the file in a data directory that lists the members of its cluster and their incarnations. If the log cannot be read,

@@ -8,8 +8,8 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/leasehold/leasehold/cluster/durable"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/durable"
 )
 
 // Directory is a data directory that this process has locked, with what its files tell a node that starts.

@@ -12,10 +12,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leasehold/leasehold/cluster/backup"
+	"github.com/leasehold/leasehold/cluster/durable"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/backup"
-	"github.com/leasehold/leasehold/fsm/durable"
 )
 
 const (

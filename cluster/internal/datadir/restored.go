@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/cluster/backup"
+	"github.com/leasehold/leasehold/cluster/durable"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/backup"
-	"github.com/leasehold/leasehold/fsm/durable"
 )
 
 // restoredFile is a backup of the state with which a new cluster begins. Restore writes it into an otherwise empty data directory, and the

@@ -14,9 +14,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster/backup"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/fsm/backup"
 )
 
 // as runs the calling test again, in a new process of the given user and group. In that process, step returns name and

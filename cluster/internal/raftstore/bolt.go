@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
-	"github.com/leasehold/leasehold/fsm/durable"
+	"github.com/leasehold/leasehold/cluster/durable"
 )
 
 // LockTimeout is how long to wait for another process to unlock the file: a restart may overlap with the end of the

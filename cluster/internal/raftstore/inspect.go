@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leasehold/leasehold/fsm/durable"
+	"github.com/leasehold/leasehold/cluster/durable"
 )
 
 // InspectSnapshots returns term and index of the newest snapshot, nil if there is none. If one of the snapshots that a

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/leasehold/leasehold/fsm/durable"
+	"github.com/leasehold/leasehold/cluster/durable"
 )
 
 // syncStep is how many bytes of a snapshot are written between two syncs. The library syncs once, at the end. The log's syncs would

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/leasehold/leasehold/fsm/durable"
+	"github.com/leasehold/leasehold/cluster/durable"
 )
 
 // LogReserve is how many bytes of the disk a snapshot leaves free for the log.

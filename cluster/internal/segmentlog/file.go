@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/leasehold/leasehold/fsm/durable"
+	"github.com/leasehold/leasehold/cluster/durable"
 	"github.com/leasehold/leasehold/fsm/seeded"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/leasehold/leasehold/fsm/durable"
+	"github.com/leasehold/leasehold/cluster/durable"
 )
 
 // recoverLog verifies a log and leaves its files so that the library finds nothing to recover. A crash may interrupt any step.

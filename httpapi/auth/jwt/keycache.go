@@ -19,7 +19,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"k8s.io/apiserver/pkg/apis/apiserver"
 
-	"github.com/leasehold/leasehold/fsm/durable"
+	"github.com/leasehold/leasehold/cluster/durable"
 	"github.com/leasehold/leasehold/httpapi/pemfile"
 )
 

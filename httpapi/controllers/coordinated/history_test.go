@@ -18,7 +18,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/httpapi/controllers/onemachine"
+	"github.com/leasehold/leasehold/httpapi/controllers/controllertest"
 )
 
 // The times of the components in these tests, in client-go's proportions.
@@ -231,7 +231,7 @@ func history(t *testing.T, seed uint64) {
 func (w *world) contender(name string) *contender {
 	o := w.candidate(name)
 	require.NotNil(w.t, o, name)
-	return newContender(w.State().Get(onemachine.Key(o)), o)
+	return newContender(w.State().Get(controllertest.Key(o)), o)
 }
 
 func (w *world) withdrawIfThere(name string) {

@@ -18,16 +18,16 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/httpapi/controllers/onemachine"
+	"github.com/leasehold/leasehold/httpapi/controllers/controllertest"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/object"
 )
 
 const oldest = coordinationv1.OldestEmulationVersion
 
 // world is a store of one machine in simulated time, for a controller and for components.
 type world struct {
-	*onemachine.Store
+	*controllertest.Store
 	t       testing.TB
 	metrics *Metrics
 
@@ -37,7 +37,7 @@ type world struct {
 }
 
 func newWorld(t testing.TB) *world {
-	return &world{Store: onemachine.New(t), t: t, metrics: NewMetrics()}
+	return &world{Store: controllertest.New(t), t: t, metrics: NewMetrics()}
 }
 
 var errBroken = errors.New("broken")

@@ -11,9 +11,9 @@ import (
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/controllers"
-	leaserules "github.com/leasehold/leasehold/httpapi/lease"
+	leaserules "github.com/leasehold/leasehold/httpapi/kinds/lease"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/object"
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 

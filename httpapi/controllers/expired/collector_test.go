@@ -19,25 +19,25 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/httpapi/controllers/onemachine"
-	"github.com/leasehold/leasehold/httpapi/object"
+	"github.com/leasehold/leasehold/httpapi/controllers/controllertest"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 )
 
 // machine is a store of a single node. Renewals and removals go through the same log.
 type machine struct {
-	*onemachine.Store
+	*controllertest.Store
 	t      testing.TB
 	labels map[string]string        // of Leases that put writes
 	before func(seen object.Object) // called before a removal reaches the log
 }
 
-func newStore(t testing.TB) *machine { return &machine{Store: onemachine.New(t), t: t} }
+func newStore(t testing.TB) *machine { return &machine{Store: controllertest.New(t), t: t} }
 
 // put creates a Lease, or renews its newest version. It returns false if there is no Lease to renew.
 func (s *machine) put(op fsm.Op, namespace, name string, change func(*coordinationv1.LeaseSpec)) bool {
 	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: s.labels}}
 	if op == fsm.OpUpdate {
-		present := s.State().Get(onemachine.Key(lease))
+		present := s.State().Get(controllertest.Key(lease))
 		if present == nil {
 			return false
 		}

@@ -15,8 +15,8 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/controllers"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/object"
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 

@@ -17,14 +17,14 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/httpapi/controllers/onemachine"
+	"github.com/leasehold/leasehold/httpapi/controllers/controllertest"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/object"
 )
 
 // cluster is the store in which processes publish themselves. It also collects their logs.
 type cluster struct {
-	*onemachine.Store
+	*controllertest.Store
 	t *testing.T
 
 	mu    sync.Mutex // guards what follows
@@ -33,7 +33,7 @@ type cluster struct {
 }
 
 func in(t *testing.T, test func(c *cluster)) {
-	synctest.Test(t, func(t *testing.T) { test(&cluster{Store: onemachine.New(t), t: t}) })
+	synctest.Test(t, func(t *testing.T) { test(&cluster{Store: controllertest.New(t), t: t}) })
 }
 
 func (c *cluster) write(op fsm.Op, o object.Object) error {

@@ -14,7 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/controllers"
-	"github.com/leasehold/leasehold/httpapi/event"
+	"github.com/leasehold/leasehold/httpapi/kinds/event"
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
 

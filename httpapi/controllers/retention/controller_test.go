@@ -16,13 +16,13 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/httpapi/controllers/onemachine"
-	"github.com/leasehold/leasehold/httpapi/event"
+	"github.com/leasehold/leasehold/httpapi/controllers/controllertest"
+	"github.com/leasehold/leasehold/httpapi/kinds/event"
 )
 
 // node applies each proposal at once, unless it is down.
 type node struct {
-	*onemachine.Store
+	*controllertest.Store
 	t    *testing.T
 	down atomic.Bool
 }
@@ -38,7 +38,7 @@ func (*node) Barrier(context.Context) error              { return nil }
 func (*node) WaitRevision(context.Context, uint64) error { return nil }
 
 func simulate(t *testing.T, test func(t *testing.T, n *node)) {
-	synctest.Test(t, func(t *testing.T) { test(t, &node{Store: onemachine.New(t), t: t}) })
+	synctest.Test(t, func(t *testing.T) { test(t, &node{Store: controllertest.New(t), t: t}) })
 }
 
 func key(name string) fsm.Key { return fsm.Key{Resource: event.Resource, Namespace: "ns", Name: name} }

@@ -21,10 +21,10 @@ import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/controllers"
 	"github.com/leasehold/leasehold/httpapi/controllers/termination"
-	"github.com/leasehold/leasehold/httpapi/fieldmanager"
+	"github.com/leasehold/leasehold/httpapi/internal/fieldmanager"
+	"github.com/leasehold/leasehold/httpapi/kinds/namespace"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/namespace"
-	"github.com/leasehold/leasehold/httpapi/object"
 )
 
 // world is a cluster in which each node runs the controller while it leads.

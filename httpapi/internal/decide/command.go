@@ -7,9 +7,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/httpapi/event"
 	"github.com/leasehold/leasehold/httpapi/internal/storedas"
-	"github.com/leasehold/leasehold/httpapi/object"
+	"github.com/leasehold/leasehold/httpapi/kinds/event"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 )
 
 // Command returns the command that carries out the decision. present is the object under key that the decision was made from, or nil. The

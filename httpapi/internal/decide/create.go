@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/httpapi/fieldmanager"
-	"github.com/leasehold/leasehold/httpapi/object"
+	"github.com/leasehold/leasehold/httpapi/internal/fieldmanager"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 )
 
 // Create turns a sent object into the first version of a stored one, or returns an error if it is invalid. It changes next.

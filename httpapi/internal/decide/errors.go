@@ -13,7 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/internal/bound"
-	"github.com/leasehold/leasehold/httpapi/object"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 )
 
 // These errors name the resource or the kind, as kube-apiserver does: the kind for validation errors and for failed preconditions of a

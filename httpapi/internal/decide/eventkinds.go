@@ -9,9 +9,9 @@ import (
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/discovery"
-	"github.com/leasehold/leasehold/httpapi/event"
+	"github.com/leasehold/leasehold/httpapi/kinds/event"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/object"
 )
 
 // events returns the kind Event in both of its groups, the stored one first.

@@ -10,10 +10,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
-	"github.com/leasehold/leasehold/httpapi/fieldmanager"
+	"github.com/leasehold/leasehold/httpapi/internal/fieldmanager"
+	"github.com/leasehold/leasehold/httpapi/kinds/namespace"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/namespace"
-	"github.com/leasehold/leasehold/httpapi/object"
 )
 
 // NamespaceKinds holds the kind Namespace for each of its paths. They differ in the fields that a write can change.

@@ -2,8 +2,8 @@ package decide
 
 import (
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/kinds/namespace"
 	"github.com/leasehold/leasehold/httpapi/media"
-	"github.com/leasehold/leasehold/httpapi/namespace"
 )
 
 // Implied returns an implied namespace as an object of the store. revision is that of the state or the event in which it was seen.

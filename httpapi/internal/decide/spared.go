@@ -13,9 +13,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/httpapi/event"
-	"github.com/leasehold/leasehold/httpapi/namespace"
-	"github.com/leasehold/leasehold/httpapi/object"
+	"github.com/leasehold/leasehold/httpapi/kinds/event"
+	"github.com/leasehold/leasehold/httpapi/kinds/namespace"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 )
 
 // What an object may hold whatever the quota, in bytes. Both bound sizes and not steps, so repeated growth gains nothing.

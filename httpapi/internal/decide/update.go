@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/httpapi/object"
+	"github.com/leasehold/leasehold/httpapi/kinds/object"
 )
 
 // Update decides on next, which a client sent to replace present. It changes next.

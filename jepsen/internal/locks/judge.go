@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/jepsen/check"
-	"github.com/leasehold/leasehold/jepsen/english"
+	"github.com/leasehold/leasehold/jepsen/internal/english"
 )
 
 // The causes of a hand-over besides the faults of a contender.

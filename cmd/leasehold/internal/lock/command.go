@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/kubeflags"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/leasename"
+	"github.com/leasehold/leasehold/cmd/internal/kubeflags"
+	"github.com/leasehold/leasehold/cmd/internal/leasename"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/contend"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/guard"
 )

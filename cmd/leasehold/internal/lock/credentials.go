@@ -12,11 +12,11 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/expiry"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/ignored"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/kubeflags"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/smallfile"
-	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
+	"github.com/leasehold/leasehold/cmd/internal/expiry"
+	"github.com/leasehold/leasehold/cmd/internal/ignored"
+	"github.com/leasehold/leasehold/cmd/internal/kubeconfig"
+	"github.com/leasehold/leasehold/cmd/internal/kubeflags"
+	"github.com/leasehold/leasehold/cmd/internal/smallfile"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/manual"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 )
 
 // examples are the scenes that run the blocks of docs/develop/distributed-locks.md.

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
+	"github.com/leasehold/leasehold/cmd/internal/lastrun"
 )
 
 // stops are the scenes that tell a requested stop from a failure.

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cmd/internal/lastrun"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/guard"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
 )
 
 // unattended are the scenes of jobs and services that nobody watches.

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
+	"github.com/leasehold/leasehold/cmd/internal/lastrun"
 )
 
 // unkillables are the scenes in which an ordinary user's job leaves a process of root. flock has no counterpart to what they check.

@@ -20,7 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/manual"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 )
 
 var certificateResource = schema.GroupVersionResource{Group: "cert-manager.io", Version: "v1", Resource: "certificates"}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 )
 
 // candidate is a process that takes part in an election.

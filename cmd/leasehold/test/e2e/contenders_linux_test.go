@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 )
 
 // lockWork is the work of the program contender, for leasehold lock. It starts no process, so that it begins and ends at once.

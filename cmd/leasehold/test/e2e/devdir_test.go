@@ -16,7 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 )
 
 // TestDevWritesWhatClientsNeed uses the files that dev writes: it trusts only that CA, and checks the rights of each token.

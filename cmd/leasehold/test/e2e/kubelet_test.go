@@ -19,7 +19,7 @@ import (
 	nodelease "k8s.io/component-helpers/apimachinery/lease"
 	"k8s.io/utils/clock"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 )
 
 // nodeLeases is the namespace of the Leases that kubelets renew.

@@ -18,7 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 )
 
 // With LEASEHOLD_E2E_ALERTS=real, the rules and the scrape interval are used as shipped.

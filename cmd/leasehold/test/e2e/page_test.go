@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 )
 
 // TestPageInABrowser runs the checks in javascript/page. With LEASEHOLD_E2E_PAGE=full, outages and terms take their real time.

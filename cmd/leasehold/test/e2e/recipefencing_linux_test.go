@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/manual"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 )
 
 // reportsTable is the table that the page's script writes to. Its trigger makes the client "held" wait between the check and the write, for

@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/manual"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 )
 
 const rebootRecipe = "Reboot at most N hosts at a time"

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	authenticationv1 "k8s.io/api/authentication/v1"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 )
 
 func TestARetiredHostExitsAndCannotJoinAgainWithAnEmptyDisk(t *testing.T) {

@@ -23,7 +23,7 @@ import (
 	"k8s.io/client-go/util/keyutil"
 	"sigs.k8s.io/yaml"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 )
 
 // podHosts runs the manifests of leasehold kubernetes manifest as processes on loopback. make kubeadm runs them under real kubelets.

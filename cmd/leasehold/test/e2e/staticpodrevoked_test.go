@@ -3,7 +3,7 @@ package e2e
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 )
 
 func TestAStaticPodRejectsTheCertificateOfALostHost(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/devtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 )
 
 // mainEtcd is the etcd in which kube-apiserver keeps all other objects.

@@ -16,7 +16,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/yaml"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/manual"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 )
 
 // TestLockWorksWithAKubeAPIServer runs the tests of leasehold lock against a kube-apiserver that keeps its Leases in etcd.

@@ -24,8 +24,8 @@ import (
 	"k8s.io/client-go/util/connrotation"
 	"k8s.io/utils/ptr"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/dial"
-	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
+	"github.com/leasehold/leasehold/cmd/internal/dial"
+	"github.com/leasehold/leasehold/cmd/internal/kubeconfig"
 )
 
 const (

@@ -21,7 +21,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
+	"github.com/leasehold/leasehold/cmd/internal/kubeconfig"
 	"github.com/leasehold/leasehold/cmd/leasehold/leaseholdtest"
 )
 

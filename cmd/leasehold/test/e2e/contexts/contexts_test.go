@@ -25,8 +25,8 @@ import (
 	"k8s.io/client-go/util/cert"
 	"k8s.io/klog/v2"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/ignored"
-	"github.com/leasehold/leasehold/cmd/leasehold/kubeconfig"
+	"github.com/leasehold/leasehold/cmd/internal/ignored"
+	"github.com/leasehold/leasehold/cmd/internal/kubeconfig"
 	"github.com/leasehold/leasehold/cmd/leasehold/leaselock"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	coordinationv1 "k8s.io/api/coordination/v1"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/lastrun"
+	"github.com/leasehold/leasehold/cmd/internal/lastrun"
 )
 
 const (

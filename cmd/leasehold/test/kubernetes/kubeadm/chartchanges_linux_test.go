@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
+	"github.com/leasehold/leasehold/cmd/internal/version"
 )
 
 const (

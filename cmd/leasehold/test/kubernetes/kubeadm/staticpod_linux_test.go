@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/staticpod"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/version"
+	"github.com/leasehold/leasehold/cmd/internal/staticpod"
+	"github.com/leasehold/leasehold/cmd/internal/version"
 )
 
 const (

@@ -1,0 +1,138 @@
+package kubeconfig
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/leasehold/leasehold/cmd/internal/smallfile"
+	"github.com/leasehold/leasehold/httpapi/textfile"
+)
+
+// mostMarks bounds the characters that can begin a value of YAML, because the parser takes hundreds of bytes for each value. A
+// cluster with its user and context has fewer than a hundred.
+const mostMarks = 500_000
+
+// ReadFile reads one kubeconfig, and makes the paths in it absolute. Unlike client-go's loader it refuses a huge file.
+func ReadFile(path string) (*api.Config, error) {
+	data, err := smallfile.ReadUpTo(path, smallfile.BundleLimit)
+	if err != nil {
+		return nil, err
+	}
+	config, err := Parse(path, data)
+	if err != nil {
+		return nil, fmt.Errorf("error loading config file %q: %w", path, err)
+	}
+	return config, nil
+}
+
+// Parse is ReadFile for the content of the file at path.
+func Parse(path string, data []byte) (*api.Config, error) {
+	marks := 0
+	for _, mark := range []string{",", ":", "[", "{", "-", "?"} {
+		marks += bytes.Count(data, []byte(mark))
+	}
+	if marks > mostMarks {
+		return nil, errors.New("the file has too many YAML values to be a kubeconfig")
+	}
+	if err := textfile.CheckAliases(data); err != nil {
+		return nil, err
+	}
+	config, err := clientcmd.Load(data)
+	if err != nil {
+		return nil, err
+	}
+	for _, cluster := range config.Clusters {
+		cluster.LocationOfOrigin = path
+	}
+	for _, user := range config.AuthInfos {
+		user.LocationOfOrigin = path
+	}
+	for _, context := range config.Contexts {
+		context.LocationOfOrigin = path
+	}
+	return config, clientcmd.ResolveLocalPaths(config)
+}
+
+// merge reads files as kubectl does: the first that has a name or a current context wins.
+func merge(files []string) (*api.Config, error) {
+	merged := api.NewConfig()
+	for _, file := range files {
+		config, err := ReadFile(file)
+		if err != nil {
+			return nil, err
+		}
+		merged.CurrentContext = cmp.Or(merged.CurrentContext, config.CurrentContext)
+		addMissing(merged.Clusters, config.Clusters)
+		addMissing(merged.AuthInfos, config.AuthInfos)
+		addMissing(merged.Contexts, config.Contexts)
+	}
+	return merged, nil
+}
+
+func addMissing[V any](to, from map[string]*V) {
+	for name, entry := range from {
+		to[name] = cmp.Or(to[name], entry)
+	}
+}
+
+// CheckFiles returns an error if a file that a context names is too large: client-go would read it whole. A pipe can be read only once,
+// so its content replaces its path in config. The name "" means the current context.
+func CheckFiles(config *api.Config, name string) error {
+	paths := namedFiles(config, name)
+	for i, path := range paths {
+		info, err := os.Stat(path)
+		if err != nil || slices.Contains(paths[:i], path) {
+			continue // client-go reports a missing file
+		}
+		data, err := smallfile.ReadUpTo(path, smallfile.BundleLimit)
+		if err != nil && !errors.Is(err, fs.ErrPermission) {
+			return err
+		}
+		if err == nil && !info.Mode().IsRegular() {
+			inline(config, path, data)
+		}
+	}
+	return nil
+}
+
+// namedFiles returns the paths in a context's cluster and user, also the empty ones.
+func namedFiles(config *api.Config, name string) (paths []string) {
+	context := config.Contexts[cmp.Or(name, config.CurrentContext)]
+	if context == nil {
+		return nil
+	}
+	if cluster := config.Clusters[context.Cluster]; cluster != nil {
+		paths = append(paths, cluster.CertificateAuthority)
+	}
+	if user := config.AuthInfos[context.AuthInfo]; user != nil {
+		paths = append(paths, user.ClientCertificate, user.ClientKey, user.TokenFile)
+	}
+	return paths
+}
+
+func inline(config *api.Config, path string, data []byte) {
+	for _, cluster := range config.Clusters {
+		if cluster.CertificateAuthority == path {
+			cluster.CertificateAuthority, cluster.CertificateAuthorityData = "", data
+		}
+	}
+	for _, user := range config.AuthInfos {
+		if user.ClientCertificate == path {
+			user.ClientCertificate, user.ClientCertificateData = "", data
+		}
+		if user.ClientKey == path {
+			user.ClientKey, user.ClientKeyData = "", data
+		}
+		if user.TokenFile == path {
+			user.TokenFile, user.Token = "", string(bytes.TrimSpace(data))
+		}
+	}
+}

@@ -1,0 +1,85 @@
+// Package kubeflags gives every client command the same --kubeconfig and --context flags.
+package kubeflags
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/leasehold/leasehold/cmd/internal/kubeconfig"
+	"github.com/leasehold/leasehold/cmd/internal/printable"
+)
+
+// Flags selects a kubeconfig and one of its contexts. The zero value selects the defaults and prints no warning.
+type Flags struct {
+	Path    string // "" for the default files
+	Context string // "" for the current context
+
+	command *cobra.Command // gets the warning; nil once it has been printed
+}
+
+// Add registers the flags.
+func (f *Flags) Add(command *cobra.Command) {
+	f.command = command
+	command.Flags().StringVar(&f.Path, "kubeconfig", "", "path to the kubeconfig file "+kubeconfig.DefaultHelp)
+	command.Flags().StringVar(&f.Context, "context", "", "name of the kubeconfig context to use (default the current context)")
+}
+
+// Load reads the kubeconfig. It warns once if the development cluster's file hides the user's own. If there is no kubeconfig, the error
+// wraps kubeconfig.ErrNone and says how to select one.
+func (f *Flags) Load() (*kubeconfig.Config, error) {
+	config, err := kubeconfig.Load(f.Path)
+	if errors.Is(err, kubeconfig.ErrNone) {
+		return nil, fmt.Errorf("%w; %s", err, advice())
+	}
+	if err == nil && f.command != nil && f.Path == "" && os.Getenv(clientcmd.RecommendedConfigPathEnvVar) == "" && hidesHomeFile() {
+		path, _ := filepath.Abs(kubeconfig.DevFile) // the file was just read, so the directory exists
+		fmt.Fprintf(f.command.ErrOrStderr(), "leasehold: warning: using %s from the working directory, not %s; choose one with --kubeconfig or KUBECONFIG\n",
+			printable.Line(path), printable.Line(clientcmd.RecommendedHomeFile))
+		f.command = nil
+	}
+	return config, err
+}
+
+// Warn prints a problem with a local file that the command can do without. err may be nil.
+func (f *Flags) Warn(err error) {
+	if err != nil && f.command != nil {
+		fmt.Fprintf(f.command.ErrOrStderr(), "leasehold: warning: %s\n", printable.Line(err.Error()))
+	}
+}
+
+// Instead returns the error for a local file that was to replace a missing kubeconfig. It also reports the missing kubeconfig if the user
+// named one, or may not read the file.
+func (f *Flags) Instead(err error) error {
+	if errors.Is(err, os.ErrPermission) || os.Getenv(clientcmd.RecommendedConfigPathEnvVar) != "" {
+		_, none := f.Load()
+		return errors.Join(err, none)
+	}
+	return fmt.Errorf("%w\nfix this error, or select a cluster with --kubeconfig", err)
+}
+
+func hidesHomeFile() bool {
+	dev, devErr := os.Stat(kubeconfig.DevFile)
+	home, homeErr := os.Stat(clientcmd.RecommendedHomeFile)
+	return devErr == nil && homeErr == nil && !os.SameFile(dev, home)
+}
+
+// advice names the files that leasehold init and leasehold kubeconfig have left in the working directory.
+func advice() string {
+	found, _ := filepath.Glob("*.kubeconfig") // fails only for a bad pattern
+	for i, name := range found {
+		found[i] = printable.ShellWord(name)
+	}
+	switch len(found) {
+	case 0:
+		return "select one with --kubeconfig or KUBECONFIG (`leasehold init` writes admin.kubeconfig, and `leasehold dev` writes " + kubeconfig.DevFile + ")"
+	case 1:
+		return "to use the kubeconfig in this directory, add --kubeconfig " + found[0]
+	}
+	return "to use a kubeconfig in this directory, add --kubeconfig with one of " + strings.Join(found[:min(len(found), 5)], ", ")
+}

@@ -1,0 +1,65 @@
+package statefulset
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster"
+)
+
+// The tests in cmd/leasehold/test/chart run this package in clusters.
+
+func TestARemovedNodeRejoinsOnlyInAnotherPod(t *testing.T) {
+	p := Pod{UID: "6f1c0f0e-8f5b-4c1e-9a57-0d2b6a3c7e11", ID: "n0", Dir: t.TempDir()}
+	require.NoError(t, os.CopyFS(p.Dir, os.DirFS("testdata/served")))
+	require.ErrorContains(t, p.Rejoin(), "delete the Pod")
+	assert.FileExists(t, p.path(incarnationFile))
+
+	p.UID = "another"
+	require.NoError(t, p.Rejoin())
+	assert.Empty(t, p.servedIn())
+	require.NoError(t, p.clearRetired())
+	assert.NoFileExists(t, p.path(removedFile))
+}
+
+func TestNoClusterFormsOnAVolumeWhoseRestoreHasFailed(t *testing.T) {
+	p := Pod{ID: "n0", URL: "https://n0.invalid", Dir: t.TempDir(), Kubeconfig: filepath.Join(t.TempDir(), "kubeconfig"), Logger: hclog.NewNullLogger()}
+	require.NoError(t, os.WriteFile(p.Kubeconfig, []byte(`{current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}],
+  users: [{name: u, user: {token: t}}], clusters: [{name: c, cluster: {server: "https://n0.invalid"}}]}`), 0o600))
+	prepare := func() error {
+		_, err := p.prepareOnce(t.Context(), &cluster.Config{Initial: map[string]string{"n0": "n0.invalid:1"}}, true)
+		return err
+	}
+	require.NoError(t, os.CopyFS(p.Dir, os.DirFS("testdata/unrestored")))
+	require.ErrorContains(t, prepare(), "its restore has failed")
+
+	require.NoError(t, Restore(p.Dir, func() error { return nil }))
+	require.NoError(t, prepare())
+	require.FileExists(t, p.path(restoredFile))
+
+	require.ErrorIs(t, Restore(p.Dir, func() error { return os.ErrInvalid }), os.ErrInvalid)
+	assert.ErrorContains(t, prepare(), "its restore has failed", "the earlier restore is not what was asked for")
+}
+
+// During a rollback, a Pod can see the kubeconfig of v0.4.0, whose only context is not a single replica's.
+func TestNoClusterFormsUnlessTheKubeconfigListsThePod(t *testing.T) {
+	p := Pod{ID: "n0", URL: "https://n0.invalid", Dir: t.TempDir(), Kubeconfig: filepath.Join(t.TempDir(), "kubeconfig"), Logger: hclog.NewNullLogger()}
+	prepare := func(server string) (bool, error) {
+		require.NoError(t, os.WriteFile(p.Kubeconfig, []byte(`{current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}],
+  users: [{name: u, user: {token: t}}], clusters: [{name: c, cluster: {server: "`+server+`"}}]}`), 0o600))
+		return p.prepareOnce(t.Context(), &cluster.Config{Initial: map[string]string{"n0": "n0.invalid:1", "n1": "n1.invalid:1"}}, true)
+	}
+	empty, err := prepare("https://service.invalid")
+	require.ErrorContains(t, err, "has no context for")
+	assert.True(t, empty)
+
+	empty, err = prepare(p.URL)
+	require.NoError(t, err)
+	assert.False(t, empty)
+	assert.FileExists(t, p.path("restored"))
+}

@@ -1,0 +1,117 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/pflag"
+	"gopkg.in/natefinch/lumberjack.v2"
+
+	"github.com/leasehold/leasehold/cmd/internal/process"
+	"github.com/leasehold/leasehold/httpapi/audit"
+)
+
+// AuditConfig says where the audit log goes, in kube-apiserver's flags.
+type AuditConfig struct {
+	// Path is the file, or - for standard output. Empty: no audit log.
+	Path string
+	// MaxSize is the size in MiB at which the file is rotated.
+	MaxSize int
+	// MaxBackup is how many rotated files are kept, and MaxAge for how many days. 0 means no bound.
+	MaxBackup, MaxAge int
+	// OmitRenewals is httpapi.Config.AuditOmitsRenewals.
+	OmitRenewals bool
+}
+
+func (c *AuditConfig) register(flags *pflag.FlagSet) {
+	flags.StringVar(&c.Path, "audit-log-path", "", "audit log file, or - for standard output (default no audit log)")
+	flags.IntVar(&c.MaxSize, "audit-log-maxsize", 100, "size in MiB at which the audit log is rotated")
+	flags.IntVar(&c.MaxBackup, "audit-log-maxbackup", 10, "number of rotated audit log files to keep, or 0 to keep all")
+	flags.IntVar(&c.MaxAge, "audit-log-maxage", 0, "number of days to keep rotated audit log files (default no limit)")
+	flags.BoolVar(&c.OmitRenewals, "audit-log-omit-renewals", false, "leave successful renewals of Leases out of the audit log")
+}
+
+func (c *AuditConfig) validate(fault func(flag, format string, args ...any)) {
+	if c.MaxSize < 1 {
+		fault("audit-log-maxsize", "must be at least 1, got %d", c.MaxSize)
+	}
+	if c.MaxBackup < 0 {
+		fault("audit-log-maxbackup", "must not be negative, got %d", c.MaxBackup)
+	}
+	if c.MaxAge < 0 {
+		fault("audit-log-maxage", "must not be negative, got %d", c.MaxAge)
+	}
+}
+
+// startAudit writes the audit log until stop is called. stop writes the pending events, for at most grace. After reopen the next
+// event goes to the file that is then at the path, as logrotate needs after a rename. Without a path, log is nil.
+func startAudit(ctx context.Context, config AuditConfig, grace time.Duration, logger hclog.Logger) (log *audit.Log, reopen, stop func(), err error) {
+	if config.Path == "" {
+		return nil, func() {}, func() {}, nil
+	}
+	var out io.WriteCloser = unclosed{os.Stdout}
+	if config.Path != "-" {
+		err := prepareAudit(config.Path)
+		if diskFull(err) {
+			logger.Error("the disk of the audit log is full; audit events are dropped until you free space", "path", config.Path, "error", err)
+		} else if err != nil {
+			return nil, nil, nil, fmt.Errorf("--audit-log-path: %w", err)
+		}
+		out = &lumberjack.Logger{Filename: config.Path, MaxSize: config.MaxSize, MaxBackups: config.MaxBackup, MaxAge: config.MaxAge}
+	}
+	log = audit.NewLog(out, logger.Named("audit"))
+	reopen = func() { _ = out.Close() } // the next event opens it; if Close fails, writing fails too
+	return log, reopen, process.StopWithin(process.Background(ctx, log.Run), grace, "audit log writer", logger), nil
+}
+
+// prepareAudit makes the directory of path if it is missing, as kube-apiserver does, and returns an error unless path is a
+// regular file that can be written and holds nothing else. It ends an incomplete last line, as a killed process or a full disk may have
+// left it.
+func prepareAudit(path string) (err error) {
+	if err := checkAuditContent(path); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o600)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	if !info.Mode().IsRegular() {
+		return fmt.Errorf("%s is not a regular file", path)
+	}
+	last := []byte{'\n'}
+	if info.Size() > 0 {
+		if _, err := file.ReadAt(last, info.Size()-1); err != nil {
+			return err
+		}
+	}
+	if last[0] != '\n' {
+		_, err = file.Write([]byte{'\n'})
+	}
+	return err
+}
+
+// diskFull reports whether an error means that the disk or a quota is full.
+func diskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// unclosed is a file that stays open because other code writes to it too.
+type unclosed struct{ io.Writer }
+
+// Close does nothing.
+func (unclosed) Close() error { return nil }

@@ -1,0 +1,57 @@
+package chart
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
+)
+
+// NodeCheck validates a node's configuration file and the files that it names, as far as they exist.
+type NodeCheck func(path string, lookup func(string) (string, bool), warnings io.Writer) error
+
+// checkMounts fails if the configuration names a path that the nodes' Pods would lack. It accepts those in the running configuration,
+// whose volumes an admission webhook or a patch may have added.
+func checkMounts(config, running string, mounts, writable []string) error {
+	paths, err := pathsIn(config)
+	if err != nil {
+		return err
+	}
+	known, _ := pathsIn(running) // it is missing during an installation
+	var missing []error
+	for _, path := range slices.Sorted(maps.Keys(paths)) {
+		under := func(mount string) bool { return strings.HasPrefix(filepath.Clean(path)+"/", filepath.Clean(mount)+"/") }
+		_, absent := os.Stat(path)
+		key, volume, usable := paths[path], "volume", absent == nil || slices.ContainsFunc(mounts, under)
+		if bundle.IsOutput(key) { // the working directory is the data directory
+			volume, usable = "writable volume", !filepath.IsAbs(path) || under("/dev")
+		}
+		if !usable && !slices.ContainsFunc(writable, under) && known[path] == "" {
+			missing = append(missing, fmt.Errorf("config.%s: no %s in the Pods contains the path %q; correct the path, or add a mount to extraVolumeMounts", key, volume, path))
+		}
+	}
+	return errors.Join(missing...)
+}
+
+// pathsIn returns the paths in a configuration file, each with its key.
+func pathsIn(file string) (map[string]string, error) {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	settings, err := bundle.ParseSettings(file, data)
+	if err != nil {
+		return nil, err
+	}
+	paths := map[string]string{}
+	for key, path := range settings.Paths() {
+		paths[path] = key
+	}
+	return paths, nil
+}

@@ -1,0 +1,205 @@
+//test:extended
+//test:norace
+
+package hostconfig
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
+)
+
+var (
+	settingsPage, _ = filepath.Abs("../../../../../docs/operations/settings.md")
+	setupPage, _    = filepath.Abs("../../../../../docs/reference/manual-setup.md")
+)
+
+// inGit puts the directory into git, as the manual says.
+func (s site) inGit() site {
+	s.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
+	for _, name := range []string{"GIT_AUTHOR_NAME", "GIT_AUTHOR_EMAIL", "GIT_COMMITTER_NAME", "GIT_COMMITTER_EMAIL"} {
+		s.Setenv(name, "test")
+	}
+	s.sh(manual.Read(s, setupPage).Section("Keep pki in git").Code("sh", ""))
+	return s
+}
+
+func (s site) commit(dir, message string) {
+	s.sh(`git -C "$0" add --all; git -C "$0" commit --quiet --message "$1"`, dir, message)
+}
+
+// inJob returns a script that runs commands in an empty directory, with the URL of a repository.
+func inJob(repository, commands string) string {
+	return `export REPOSITORY=file://$PWD/` + repository + `; rm -rf job; mkdir job; cd job; ln -s ../a ../b ../c .` + "\n" + commands
+}
+
+func TestShallowJobDeliversChangesButUndoesNoneThatWereNotPushed(t *testing.T) {
+	const commands = `git clone --quiet --depth 1 "$REPOSITORY" pki; leasehold config bundle; sh pki/deliver.sh 2>&1 && echo delivered || :`
+	job := inJob("colleague", commands)
+	for _, committed := range []bool{true, false} {
+		s := newConnectedSite(t).inGit()
+		s.sh("git clone --quiet pki colleague")
+		change := func(user string) {
+			s.add("colleague/config/rights/"+user+".yaml", binding(user))
+			s.Setenv("GIT_COMMITTER_DATE", "2099-01-01T00:00:00Z")
+			s.commit("colleague", user)
+		}
+		s.delivery(0)
+		change("one")
+		change("two")
+		assert.Contains(t, s.sh(job), "delivered\n")
+
+		s.sh("git -C pki pull --quiet ../colleague")
+		s.add("pki/config/rights/unpushed.yaml", binding("unpushed"))
+		if s.Setenv("GIT_COMMITTER_DATE", "2020-01-01T00:00:00Z"); committed {
+			s.commit("pki", "unpushed")
+		}
+		s.delivery(0)
+		change("three")
+		assert.Regexp(t, "REJECTED: the installed bundle .*\n.*push", s.sh(job))
+		assert.FileExists(t, "a/etc/leasehold/rights/unpushed.yaml")
+
+		if !committed {
+			s.commit("pki", "unpushed")
+		}
+		s.sh("git -C colleague pull --quiet --rebase ../pki")
+		assert.Contains(t, s.sh(job), "delivered\n")
+		assert.Equal(t, "one.yaml\nthree.yaml\ntwo.yaml\nunpushed.yaml\n", s.sh("ls c/etc/leasehold/rights"))
+
+		change("four")
+		out := s.sh(inJob("colleague", strings.Replace(commands, "pki; ", "pki; git -C pki remote set-url origin gone; exec 2>&1; ", 1)))
+		assert.Regexp(t, "(?s)git fetch --unshallow` failed.*REJECTED", out)
+	}
+}
+
+func TestRecordedUncommittedDeliveryIsStillProtected(t *testing.T) {
+	data, err := os.ReadFile(filepath.Join(sites, "uncommitted.json"))
+	require.NoError(t, err)
+	installed, err := bundle.ParseManifest(data)
+	require.NoError(t, err)
+	next := bundle.Manifest{Git: &bundle.Git{Commits: append([]string{"later"}, installed.Git.Commits...)}}
+	assert.False(t, next.Follows(installed))
+	next.Git.Versions = installed.Git.Versions
+	assert.True(t, next.Follows(installed))
+	installed.Git.Uncommitted = nil
+	assert.False(t, next.Follows(installed), "v0.6.0 has delivered it")
+}
+
+func TestAnotherCheckoutNeedsTheContentThatWasDelivered(t *testing.T) {
+	s := newSite(t).inGit()
+	s.sh("git clone --quiet --bare pki origin; cd pki; git remote add origin ../origin; git push --quiet --set-upstream origin HEAD; git clone --quiet ../origin ../colleague")
+	for k, change := range []string{
+		"echo 'log-level: warn' >>config/serve.yaml", `echo "$0" >config/rights/tëam.yaml`, "rm config/rights/tëam.yaml",
+		`echo "$0" >config/rights/tëam.yaml`, "rm config/rights/tëam.yaml",
+		`echo "$0" >config/rights/amended.yaml; git add --all; git commit --quiet --amend --no-edit`,
+	} {
+		s.sh("cd pki; git pull --quiet; "+change, binding("app"))
+		s.deliver("config bundle")
+		s.sh(`git -C colleague commit --quiet --allow-empty --message "unrelated $0"`, fmt.Sprint(k))
+		s.run("config bundle --dir colleague")
+		s.refuses("config install --root a a.bundle", "changes that were not committed")
+
+		s.sh(`cd pki; git add --all; git commit --quiet --allow-empty --message "change $0"; git push --quiet --force
+			cd ../colleague; git fetch --quiet; git reset --quiet --hard @{upstream}
+			sed -i.old '/max-watches/d' config/serve.yaml; rm config/*.old; echo "max-watches: 1$0" >>config/serve.yaml; git commit --quiet --all --message "next $0"; git push --quiet`, fmt.Sprint(k))
+		s.deliver("config bundle --dir colleague")
+	}
+}
+
+func TestCleanCheckoutsWithoutKeysDeliverChangesAndReverts(t *testing.T) {
+	s := newConnectedSite(t).inGit()
+	job := inJob("pki", manual.Read(s, settingsPage).Section("Deliver from git").Code("sh", ""))
+	keys := s.read("a", "peer.key")
+	s.add("pki/config/rights/team.yaml", binding("app"))
+	s.commit("pki", "grant")
+	assert.Contains(t, s.sh(job), "n3: updated rights/team.yaml\n")
+	assert.Empty(t, s.sh("grep -rl 'PRIVATE KEY' job/pki || :"))
+	s.refuses("pki bundle n1 --dir job/pki", "lacks the private keys of node n1")
+	assert.Equal(t, keys, s.read("a", "peer.key"))
+
+	s.sh("rm pki/config/rights/team.yaml")
+	s.commit("pki", "mistake")
+	s.sh(job)
+	assert.NoFileExists(t, "a/etc/leasehold/rights/team.yaml")
+	s.sh(manual.Read(s, settingsPage).Section("Undo a change").Code("sh", ""))
+	assert.FileExists(t, "a/etc/leasehold/rights/team.yaml")
+
+	s.run("pki renew")
+	s.install("-renewed.tar", "abc")
+	assert.Contains(t, s.sh(job), "no changes", "the checkout has the previous certificates")
+	assert.Equal(t, s.sh("cat pki/n1/peer.key"), s.read("a", "peer.key"))
+	assert.Empty(t, s.sh("find ?/etc -name 'replaced-*' -newer job/pki/cluster.yaml"))
+}
+
+func TestCheckoutThatLacksTheInstalledCommitIsRejected(t *testing.T) {
+	s := newSite(t).inGit()
+	s.sh("git clone --quiet pki colleague")
+	s.add("pki/config/rights/one.yaml", binding("one"))
+	s.commit("pki", "one")
+	s.deliver("config bundle")
+	s.add("colleague/config/rights/two.yaml", binding("two"))
+	s.commit("colleague", "two")
+	s.run("config bundle --dir colleague")
+	s.refuses("config install --root a a.bundle", "run `git pull`")
+	s.sh("git -C colleague pull --quiet --rebase")
+	s.deliver("config bundle --dir colleague")
+
+	s.sh("git -C colleague reset --quiet --hard HEAD~")
+	s.run("config bundle --dir colleague")
+	s.refuses("config install --root a a.bundle", "config adopt --prefer config")
+	s.deliver(s.adopt("abc") + " --prefer config --dir colleague")
+	assert.Equal(t, "one.yaml\n", s.sh("ls a/etc/leasehold/rights; grep -rl 'PRIVATE KEY' colleague || :"))
+	s.refuses("config install --root new a.bundle", "neither the bundle nor this host has the private keys")
+}
+
+func TestAnotherCheckoutDoesNotUndoAnUncommittedDelivery(t *testing.T) {
+	s := newSite(t).inGit()
+	s.sh("git clone --quiet pki job")
+	s.add("pki/config/rights/team.yaml", binding("app"))
+	s.deliver("config bundle")
+	s.run("config bundle --dir job")
+	s.refuses("config install --root a a.bundle", "changes that were not committed")
+	s.sh("rm pki/config/rights/team.yaml")
+	s.deliver("config bundle")
+	s.deliver("config bundle --dir job")
+}
+
+func TestNeitherRevertNorForceTrustsARemovedCAAgain(t *testing.T) {
+	s := newSite(t).inGit()
+	for _, phase := range []string{"start", "switch", "finish"} {
+		s.run("pki rotate --force " + phase)
+		s.commit("pki", phase)
+		s.install(".bundle", "a")
+	}
+	s.sh("git -C pki revert --no-edit HEAD")
+	s.run("config bundle")
+	s.refuses("config install --force --root a a.bundle", "which was rotated out")
+	s.sh("git -C pki checkout HEAD~ -- issued")
+	s.refuses("config bundle", "contains a CA that was rotated out")
+}
+
+func TestSecretsInTheWrongPlaceGetAWarning(t *testing.T) {
+	s := newSite(t).inGit()
+	s.add("pki/config/tokens.csv", token)
+	s.sh("git -C pki add --force ca.key")
+	assert.Regexp(t, "(?s)git tracks a CA key.*would remove all static tokens", program.Messages(t, "config", "bundle"))
+	s.add("pki/config/serve.yaml", "token-auth-file: tokens.csv")
+	s.sh("rm pki/config/tokens.csv")
+	s.refuses("config bundle", "tokens.csv\" does not exist")
+}
+
+func TestRecordedBundleWithoutKeysStillWorks(t *testing.T) {
+	s := recordedSite(t, "bundle-format-2")
+	keys := s.read("a", "peer.key")
+	assert.Contains(t, s.install(".bundle", "a"), "updated rights/team.yaml\n")
+	assert.Equal(t, keys, s.read("a", "peer.key"))
+	assert.Regexp(t, `(?s)"format": 1,.*"commits"`, s.read("a", "bundle.json"))
+}

@@ -1,0 +1,263 @@
+package pkidir
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/leasehold/leasehold/cmd/internal/kubeconfig"
+	"github.com/leasehold/leasehold/cmd/internal/revocation"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/ca"
+)
+
+// clientUpdate rewrites the clients' files for a renewal, a change of the members or a rotation. Every kubeconfig gets the current nodes,
+// and keeps everything else. A file that was moved to its client is re-created from its record.
+type clientUpdate struct {
+	*Dir
+	by      *ca.Authority // nil if its key is not here
+	cas     []byte        // their certificates, and the kubeconfigs that trust them, belong to this cluster
+	records []ca.Record   // of the users, oldest first
+	revoked *revocation.List
+	onNodes func() *revocation.List // their revocations
+
+	extends   bool                 // new certificates start now; otherwise they keep the validity of the record
+	replaces  func(ca.Record) bool // whether a certificate gets a successor
+	recreates func(ca.Record) bool // whether a missing file is re-created
+	retrust   func([]byte) []byte  // changes the CAs of a kubeconfig, unless it is nil
+
+	present map[string]bool // by fingerprint, the certificates that a file has
+}
+
+func (d *Dir) clientUpdate(ctx context.Context, by *ca.Authority, cas []byte) (c *clientUpdate, err error) {
+	never := func(ca.Record) bool { return false }
+	c = &clientUpdate{Dir: d, by: by, cas: cas, replaces: never, recreates: never, present: map[string]bool{}}
+	c.onNodes = sync.OnceValue(func() *revocation.List { return d.revokedOnNodes(ctx, by) })
+	if c.records, err = d.records(); err == nil {
+		_, c.revoked, err = d.revocations()
+	}
+	c.records = slices.DeleteFunc(c.records, func(r ca.Record) bool { return r.Kind() != revocation.User || !r.SignedBy(cas) })
+	return c, err
+}
+
+// current returns the records that are neither revoked nor replaced. An older certificate in the same file may have more permissions.
+func (c *clientUpdate) current() []ca.Record {
+	replaced := replacedIn(c.records)
+	return slices.DeleteFunc(slices.Clone(c.records), func(r ca.Record) bool { return replaced[r.Fingerprint()] || r.Revoked(c.revoked) })
+}
+
+// replacedIn returns the fingerprints of the records that have a successor: a later one of that name, in the same file or its substitute.
+func replacedIn(records []ca.Record) map[string]bool {
+	later, replaced := map[[2]string]bool{}, map[string]bool{}
+	for _, record := range slices.Backward(records) {
+		own := [2]string{record.Name(), record.File}
+		replaced[record.Fingerprint()] = later[own] || later[[2]string{record.Name(), substitute(record)}]
+		later[own] = true
+	}
+	return replaced
+}
+
+// substitute returns the file for a re-created certificate whose own is taken, or is outside the working directory.
+func substitute(record ca.Record) string {
+	return record.Fingerprint()[:8] + "-" + filepath.Base(record.File)
+}
+
+// run rewrites the files that the records name and the kubeconfigs here, and re-creates the missing ones.
+func (c *clientUpdate) run() error {
+	paths := kubeconfigsHere()
+	for _, record := range c.records {
+		paths = append(paths, record.File)
+	}
+	slices.Sort(paths)
+	for _, path := range slices.Compact(paths) {
+		if err := c.rewrite(path); err != nil {
+			return fmt.Errorf("nothing was changed: %s: %w", path, err)
+		}
+	}
+	for _, record := range c.current() {
+		if !c.present[record.Fingerprint()] && c.recreates(record) && c.mayIssue(record) {
+			if err := c.recreate(record); err != nil {
+				return fmt.Errorf("nothing was changed: %s: %w", record.File, err)
+			}
+		}
+	}
+	return nil
+}
+
+// rewrite updates a kubeconfig or a pair of PEM files, unless it is missing or belongs to another cluster.
+func (c *clientUpdate) rewrite(path string) error {
+	data, _ := c.Out.Read(path) // a file that cannot be read is re-created, and an empty one has nothing to update
+	if base, ok := strings.CutSuffix(path, ".crt"); ok {
+		key, _ := c.Out.Read(ca.KeyPairAt(base).Key) // likewise
+		changed, err := c.resign(path, &data, &key)
+		if changed {
+			c.putPair(path, data, key)
+		}
+		return err
+	}
+	if all := ca.IssuedIn(path, data); len(all) == 1 && all[0].SignedBy(c.cas) && all[0].Revoked(c.revoked) {
+		if c.retrust != nil {
+			c.note("skipped %s, whose certificate is revoked", path)
+		}
+		return nil
+	}
+	return c.rewriteKubeconfig(path, data, false)
+}
+
+func (c *clientUpdate) putPair(path string, cert, key []byte) {
+	ca.KeyPairAt(strings.TrimSuffix(path, ".crt")).AddTo(&c.Out, cert, key)
+	c.note("copy %s and its key to the client", path)
+}
+
+func (c *clientUpdate) rewriteKubeconfig(path string, data []byte, changed bool) error {
+	file, err := clientcmd.Load(data) // unlike kubeconfig.Parse, it keeps relative paths
+	if err != nil {
+		c.note("warning: skipped %s: %v", path, err)
+		return nil
+	}
+	for _, user := range file.AuthInfos {
+		resigned, err := c.resign(path, &user.ClientCertificateData, &user.ClientKeyData)
+		if changed = changed || resigned; err != nil {
+			return err
+		}
+	}
+	changed = c.setNodes(file) || changed
+	var proxied *api.Cluster
+	for _, cluster := range file.Clusters {
+		if c.retrust != nil && c.isOurs(cluster) {
+			cluster.CertificateAuthorityData, changed = c.retrust(cluster.CertificateAuthorityData), true
+		}
+		if c.isOurs(cluster) && c.cluster.NeedsProxyBundle(cluster.Server) {
+			proxied = cluster
+		}
+	}
+	if data, err = clientcmd.Write(*file); err != nil || !changed {
+		return err
+	}
+	c.Out.Put(path, data, 0o600)
+	if proxy := (LocalProxy{c.cluster, path}); proxied != nil {
+		c.note("copy %s to its client, and update that client's proxy with %s", path, proxy.bundlePath())
+		return proxy.AddBundle(&c.Out, proxied.CertificateAuthorityData)
+	}
+	c.note("copy %s to its client", path)
+	return nil
+}
+
+func (c *clientUpdate) isOurs(cluster *api.Cluster) bool {
+	return cluster != nil && !bytes.Equal(ca.WithoutCAs(cluster.CertificateAuthorityData, c.cas), ca.WithoutCAs(cluster.CertificateAuthorityData, nil))
+}
+
+// setNodes updates the contexts cluster and node-*, and reports whether they have changed. New ones are copies of the context cluster.
+func (c *clientUpdate) setNodes(file *api.Config) bool {
+	main := file.Contexts["cluster"]
+	if main == nil || !c.isOurs(file.Clusters[main.Cluster]) {
+		return false
+	}
+	former := slices.DeleteFunc(ca.ServersIn(file, main.AuthInfo), addedByHand)
+	next, _ := ChooseServers(nil, former, c.withUndone(former)) // former is not empty
+	if len(next) == len(former) && !slices.ContainsFunc(next, func(s kubeconfig.Server) bool { return !slices.Contains(former, s) }) {
+		return false
+	}
+	template, contexts := *file.Clusters[main.Cluster], maps.Clone(file.Contexts)
+	for _, server := range former {
+		delete(file.Clusters, contexts[server.Name].Cluster)
+		delete(file.Contexts, server.Name)
+	}
+	for _, server := range next {
+		cluster, context := template, *cmp.Or(contexts[server.Name], main)
+		cluster.Server, context.Cluster = server.URL, server.Name
+		file.Clusters[server.Name], file.Contexts[server.Name] = &cluster, &context
+	}
+	if file.Contexts[file.CurrentContext] == nil {
+		file.Contexts["cluster"].Namespace, file.CurrentContext = cmp.Or(contexts[file.CurrentContext], main).Namespace, "cluster"
+	}
+	return true
+}
+
+// withUndone returns the cluster, in which a server counts as retired if it is a node whose addition was undone.
+func (c *clientUpdate) withUndone(servers []kubeconfig.Server) *Cluster {
+	if c.cluster == nil {
+		return nil
+	}
+	all := *c.cluster
+	for _, server := range servers {
+		if node := (Node{ID: "n" + strings.TrimPrefix(server.Name, "node-"), API: addressOf(server)}); !all.knows(node.ID) && c.Out.Has(c.kept(node, "peer.crt")) {
+			all.retired = append(slices.Clip(all.retired), node)
+		}
+	}
+	return &all
+}
+
+// resign replaces a certificate and its key if it gets a successor. A certificate is public, so it needs its key as proof.
+func (c *clientUpdate) resign(path string, cert, key *[]byte) (changed bool, err error) {
+	record := ca.Record{File: path, Chain: ca.CertificatesIn(*cert)}
+	if _, err := tls.X509KeyPair(*cert, *key); err != nil || !record.SignedBy(c.cas) {
+		return false, nil
+	}
+	if c.present[record.Fingerprint()] = true; !c.replaces(record) || !c.mayIssue(record) {
+		return false, nil
+	}
+	*cert, *key, err = c.issue(record)
+	return err == nil, err
+}
+
+// mayIssue reports whether a certificate may get a successor. It asks the nodes, because this copy of the directory may be outdated.
+func (c *clientUpdate) mayIssue(record ca.Record) bool {
+	if record.Revoked(c.revoked) {
+		return false
+	}
+	revoked := record.Revoked(c.onNodes())
+	if revoked {
+		c.note("warning: skipped %s, whose certificate is revoked on the nodes; the local revocation list %s is outdated", record.File, c.revokedPath())
+	}
+	return !revoked
+}
+
+func (c *clientUpdate) issue(record ca.Record) (cert, key []byte, err error) {
+	next, now := *record.Chain[0], time.Now()
+	if c.extends {
+		if err := c.checkAuthority(c.by, &next); err != nil {
+			return nil, nil, err
+		}
+		next.NotBefore, next.NotAfter = time.Time{}, now.Add(time.Duration(c.Place.Lifetime(&next, c.by.Cert.NotAfter, now))*ca.Day)
+	}
+	return c.by.Reissue(&next)
+}
+
+// recreate writes a client's missing file with a new key, below the working directory and without replacing another file.
+func (c *clientUpdate) recreate(record ca.Record) error {
+	if c.by == nil {
+		c.note("warning: the file %s of user %q is missing, and re-creating it requires the CA's key; create a new file with `leasehold kubeconfig --force`", record.File, record.Name())
+		return nil
+	}
+	cert, key, err := c.issue(record)
+	if err != nil {
+		return err
+	}
+	path := record.File
+	if !filepath.IsLocal(path) || c.Out.Has(path) {
+		path = substitute(record)
+	}
+	c.note("the file %s of user %q was missing, so it was re-created as %s; if that user no longer needs access, revoke the user with `leasehold pki revoke --user NAME`", record.File, record.Name(), path)
+	if record.Server == "" {
+		c.putPair(path, cert, key)
+		return nil
+	}
+	data, err := kubeconfig.EncodeCertificateIn(record.Namespace, c.cluster.recordedServers(record), c.by.PEM, record.Name(), cert, key)
+	if err != nil {
+		return err
+	}
+	return c.rewriteKubeconfig(path, data, true)
+}
+
+func isUnexpired(record ca.Record) bool { return time.Now().Before(record.Chain[0].NotAfter) }
