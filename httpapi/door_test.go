@@ -21,7 +21,7 @@ const (
 )
 
 func knownTokens(anonymous ...bool) *auth.Authenticator {
-	tokens, err := auth.ParseTokens(strings.NewReader(adminToken + ",admin,1,system:masters\n" + userToken + ",plain-user,2\n"))
+	tokens, _, err := auth.ReadTokens([]byte(adminToken + ",admin,1,system:masters\n" + userToken + ",plain-user,2\n"))
 	if err != nil {
 		panic(err)
 	}

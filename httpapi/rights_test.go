@@ -45,7 +45,7 @@ func openDoorWith(t *testing.T, manifests string) *door {
 	require.NoError(t, m.Add("test", []byte(manifests)))
 	policy, err := rbac.New(m)
 	require.NoError(t, err)
-	tokens, err := auth.ParseTokens(strings.NewReader(adminToken + ",admin,1,system:masters\n" + userToken +
+	tokens, _, err := auth.ReadTokens([]byte(adminToken + ",admin,1,system:masters\n" + userToken +
 		",plain-user,2\nnode-token,system:node:n1,3,system:nodes\nlock-token,holder,4,system:leasehold:lock:ns:mine\n"))
 	require.NoError(t, err)
 	return openDoor(t, func(c *Config) {

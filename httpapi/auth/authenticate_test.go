@@ -13,7 +13,7 @@ import (
 )
 
 func knownTokens(t testing.TB) Tokens {
-	tokens, err := ParseTokens(strings.NewReader("root-token,root,0,system:masters\nuser-token,user,1\n"))
+	tokens, _, err := ReadTokens([]byte("root-token,root,0,system:masters\nuser-token,user,1\n"))
 	require.NoError(t, err)
 	return tokens
 }

@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"net/http/httptest"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -70,7 +69,7 @@ func openDoor(t *testing.T, change ...func(*httpapi.Config)) Server {
 
 func knownTokens(t *testing.T) auth.Tokens {
 	t.Helper()
-	tokens, err := auth.ParseTokens(strings.NewReader(adminToken + ",admin,1,system:masters\n" + userToken + ",plain-user,2\n"))
+	tokens, _, err := auth.ReadTokens([]byte(adminToken + ",admin,1,system:masters\n" + userToken + ",plain-user,2\n"))
 	require.NoError(t, err)
 	return tokens
 }

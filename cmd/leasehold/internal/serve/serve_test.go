@@ -14,7 +14,7 @@ import (
 
 func TestAnonymousRequestsAreKnownWhereThatIsWanted(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "tokens.csv")
-	require.NoError(t, os.WriteFile(file, []byte("token,user,1\n"), 0o600))
+	require.NoError(t, os.WriteFile(file, []byte("secret,user,1\n"), 0o600))
 	for _, tokens := range []string{"", file} {
 		for _, wanted := range []bool{false, true} {
 			who, err := loadAccessControl(Config{TokenAuthFile: tokens, AnonymousAuth: wanted}, hclog.NewNullLogger())

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -16,7 +15,7 @@ import (
 )
 
 func TestNodeThatIsStillOpeningIsAliveAndNotReady(t *testing.T) {
-	tokens, err := auth.ParseTokens(strings.NewReader("secret,admin,,system:masters\nother,user,"))
+	tokens, _, err := auth.ReadTokens([]byte("secret,admin,,system:masters\nother,user,"))
 	require.NoError(t, err)
 	d := startupHandler{access: &accessControl{authenticator: &expiryAuthenticator{Authenticator: auth.New(tokens, true)}, localRBAC: rbac.NewCurrent(rbac.Shipped())}}
 	askAs := func(token, path string) *httptest.ResponseRecorder {

@@ -138,7 +138,7 @@ func (w *world) serve(number int) {
 		ShortRound: cmp.Or(w.options.shortRound, time.Minute), // tests share their processors
 		Logger:     hclog.New(&hclog.LoggerOptions{Name: fmt.Sprint("node-", number), Output: w.t.Output()}),
 	})
-	tokens, err := auth.ParseTokens(strings.NewReader("secret,admin,1,system:masters\n"))
+	tokens, _, err := auth.ReadTokens([]byte("secret,admin,1,system:masters\n"))
 	require.NoError(w.t, err)
 	n.api, err = httpapi.New(httpapi.Config{Authenticator: auth.New(tokens, false), Extra: map[string]httpapi.Extra{
 		admin.MovePath:     admin.Move(n.mover),
