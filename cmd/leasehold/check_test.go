@@ -32,7 +32,7 @@ func newStartable(t *testing.T) *startable {
 	s := &startable{t: t, dir: t.TempDir()}
 	s.run("pki", "init", "--dir", s.path("pki"))
 	s.run("pki", "node", "--dir", s.path("pki"), "--id", "n1", "--name", "127.0.0.1")
-	s.write("tokens.csv", "token,user,1\n")
+	s.write("tokens.csv", "secret,user,1\n")
 	s.lines = map[string]string{
 		"id": "n1", "data-dir": s.path("data"),
 		"tls-cert-file": s.path("pki/n1/server.crt"), "tls-private-key-file": s.path("pki/n1/server.key"), "client-ca-file": s.path("pki/n1/ca.crt"),
@@ -143,7 +143,7 @@ func TestACheckAndAStartAgree(t *testing.T) {
 		"authorities glued": {func(s *startable) {
 			s.write("ca", strings.TrimSpace(s.read("pki/ca.crt"))+s.read("other/ca.crt"))
 			s.lines["client-ca-file"] = s.path("ca")
-		}, ""},
+		}, "line 1: invalid PEM block"},
 		"one file for key and certificate": {func(s *startable) {
 			s.write("both", s.read("pki/n1/server.key")+s.read("pki/n1/server.crt"))
 			s.lines["tls-cert-file"], s.lines["tls-private-key-file"] = s.path("both"), s.path("both")
@@ -167,8 +167,8 @@ func TestACheckAndAStartAgree(t *testing.T) {
 		"a broken authority": {func(s *startable) {
 			s.write("ca", s.read("pki/ca.crt")[:300])
 			s.lines["client-ca-file"] = s.path("ca")
-		}, "line 1: the CERTIFICATE that starts here is truncated"},
-		"bad tokens": {func(s *startable) { s.write("tokens.csv", "token,user,1\ntoken\n") }, "line 2"},
+		}, "line 1: invalid PEM block"},
+		"bad tokens": {func(s *startable) { s.write("tokens.csv", "secret,user,1\nother\n") }, "line 2"},
 		"bad rights": {func(s *startable) { s.write("roles", "kind: Role\nrules: 5\n"); s.lines["rbac-path"] = s.path("roles") }, "--rbac-path"},
 		"bad issuers": {func(s *startable) {
 			s.write("issuers", "kind: Other\n")

@@ -41,8 +41,8 @@ func TestNoCommandReadsADeviceWithoutEnd(t *testing.T) {
 
 func TestAliasesInTheConfigurationAreBounded(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "serve.yaml")
-	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, "id: &s %s\njoin: [%s]", strings.Repeat("x", 500_000), strings.Repeat("*s,", 10)), 0o600))
-	assert.Contains(t, failing(t, nil, "serve", "--config", file), "after expanding YAML aliases")
+	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, "id: &s %s\njoin: [%s]", strings.Repeat("x", 500_000), strings.Repeat("*s,", 20)), 0o600))
+	assert.Contains(t, failing(t, nil, "serve", "--config", file), "after expanding its YAML aliases")
 }
 
 func TestAFailureDoesNotWaitForANamedPipeAgain(t *testing.T) {

@@ -37,7 +37,7 @@ func (a *Authorities) Certificates() []*x509.Certificate {
 }
 
 func parseAuthorities(file File, data []byte) (*Authorities, error) {
-	all, err := pemfile.Certificates(file.Path, data)
+	all, err := pemfile.Certificates(data)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}

@@ -269,13 +269,13 @@ func TestWhatCannotBeUsedChangesNothing(t *testing.T) {
 		spoil     func(t *testing.T, d *desk)
 		complaint string
 	}{
-		"half a certificate":        {func(t *testing.T, d *desk) { d.write(t, "server.crt", d.ca.pem[:200]) }, "server.crt (--tls-cert-file): line 1: the CERTIFICATE that starts here is truncated"},
-		"no certificate":            {func(t *testing.T, d *desk) { d.write(t, "server.crt", nil) }, "server.crt (--tls-cert-file): is empty"},
+		"half a certificate":        {func(t *testing.T, d *desk) { d.write(t, "server.crt", d.ca.pem[:200]) }, "server.crt (--tls-cert-file): line 1: invalid PEM block"},
+		"no certificate":            {func(t *testing.T, d *desk) { d.write(t, "server.crt", nil) }, "server.crt (--tls-cert-file): contains no PEM"},
 		"another's key":             {func(t *testing.T, d *desk) { _, key := d.ca.issue(t, "x", day); d.write(t, "server.key", key) }, "does not match the key in"},
 		"half a key":                {func(t *testing.T, d *desk) { d.write(t, "server.key", []byte("-----BEGIN PRIVATE KEY-----\nMIGH")) }, "server.key (--tls-private-key-file)"},
 		"no file":                   {func(t *testing.T, d *desk) { require.NoError(t, os.Remove(filepath.Join(d.dir, "server.key"))) }, "no such file"},
 		"a key in its place":        {func(t *testing.T, d *desk) { _, key := d.ca.issue(t, "x", day); d.write(t, "ca.crt", key) }, "ca.crt (--client-ca-file): line 1: contains a PRIVATE KEY"},
-		"half of two authorities":   {func(t *testing.T, d *desk) { d.write(t, "ca.crt", append(bytes.Clone(d.ca.pem), d.own.pem[:99]...)) }, "the CERTIFICATE that starts here is truncated"},
+		"half of two authorities":   {func(t *testing.T, d *desk) { d.write(t, "ca.crt", append(bytes.Clone(d.ca.pem), d.own.pem[:99]...)) }, "invalid PEM block"},
 		"without end":               {func(t *testing.T, d *desk) { d.write(t, "ca.crt", bytes.Repeat([]byte("x"), 2<<20)) }, "larger than"},
 		"an expired certificate":    {func(t *testing.T, d *desk) { d.writePair(t, "server", d.ca, "localhost", -time.Hour) }, "server.crt (--tls-cert-file): certificate expired"},
 		"another node's":            {func(t *testing.T, d *desk) { d.writePair(t, "peer", d.own, "n2", day) }, "not for this node, n1"},

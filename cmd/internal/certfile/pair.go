@@ -19,7 +19,7 @@ type files struct{ cert, key, authorities File }
 
 // chainIn returns the certificates of a file that may hold their private key too, as many tools write it.
 func chainIn(file File, data []byte) ([]pemfile.Certificate, error) {
-	chain, err := pemfile.Certificates(file.Path, data, "PRIVATE KEY", "PARAMETERS")
+	chain, err := pemfile.Certificates(data, "PRIVATE KEY", "PARAMETERS")
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
@@ -71,7 +71,7 @@ func parsePair(certFile, keyFile File, cert, key []byte) (*tls.Certificate, erro
 
 // privateKeys returns every private key of a file, which may hold its certificate too.
 func privateKeys(file File, data []byte) (keys []pemfile.Block, err error) {
-	found, err := pemfile.Blocks(file.Path, data)
+	found, err := pemfile.Blocks(data)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/pem"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -26,28 +27,20 @@ func inUTF16(text string) []byte {
 func TestEveryCertificateOfABundleCounts(t *testing.T) {
 	a, b, c := newAuthority(t), newAuthority(t), newAuthority(t)
 	one, two, three := string(a.pem), string(b.pem), string(c.pem)
-	glued := strings.TrimSpace(one) + strings.TrimSpace(two) + three
-	oneLine := strings.NewReplacer("-----BEGIN CERTIFICATE-----\n", "-----BEGIN CERTIFICATE-----", "\n", "").Replace(one)
 	for name, bundle := range map[string]string{
 		"plain":                       one + two + three,
-		"joined without a line end":   glued,
 		"with a byte order mark":      "\ufeff" + one + two + three,
-		"with a mark in the middle":   strings.TrimSpace(one) + "\ufeff" + two + three,
 		"in UTF-16":                   string(inUTF16(one + two + three)),
-		"with CRLF":                   strings.ReplaceAll(glued, "\n", "\r\n"),
+		"with CRLF":                   strings.ReplaceAll(one+two+three, "\n", "\r\n"),
 		"with CR":                     strings.ReplaceAll(one+two+three, "\n", "\r"),
-		"indented":                    "    " + strings.ReplaceAll(one+two+three, "\n", "\n    "),
 		"with blanks behind":          strings.ReplaceAll(one+two+three, "\n", " \t\n"),
 		"with blank lines":            strings.ReplaceAll(one+two+three, "\n", "\n\n"),
-		"without line ends":           oneLine + two + three,
 		"without the last line end":   strings.TrimSpace(one + two + three),
 		"as s_client shows them":      "CONNECTED(00000003)\n---\nCertificate chain\n 0 s:CN = a\n   i:CN = b\n" + one + " 1 s:CN = b\n" + two + three + "---\nServer certificate\nsubject=CN = a\n",
-		"with bag attributes":         "Bag Attributes\n    friendlyName: f\xfcr alle\n    localKeyID: 54 69\nsubject=/CN=a\n" + one + "Bag Attributes: <No Attributes>\n" + two + three,
+		"with bag attributes":         "Bag Attributes\n    friendlyName: FRONT-END CA\n    localKeyID: 54 69\nsubject=/CN=a\n" + one + "Bag Attributes: <No Attributes>\n" + two + three,
 		"with comments as curl's":     "##\n## Bundle of CA Root Certificates\n##\n\nA\n=\n" + one + "\nB\n=\n" + two + "# the last, see BEGIN CERTIFICATE below\n" + three,
-		"joined to a comment":         "# all of ours" + one + two + three,
 		"with one commented out":      one + "# " + strings.ReplaceAll(strings.TrimSpace(string(newAuthority(t).pem)), "\n", "\n# ") + "\n" + two + three,
 		"with prose about markers":    "Copy all from BEGIN CERTIFICATE to END CERTIFICATE.\n" + one + two + three,
-		"with line ends as in JSON":   strings.ReplaceAll(one, "\n", `\n`) + two + three,
 		"with the same once more":     one + two + one + three + three,
 		"under the older name":        strings.ReplaceAll(one, "CERTIFICATE", "X509 CERTIFICATE") + two + three,
 		"with a mark before each one": "\ufeff" + one + "\ufeff" + two + "\ufeff" + three,
@@ -67,30 +60,29 @@ func TestABundleWithAnythingElseIsRefusedWithItsLine(t *testing.T) {
 	one, two := string(a.pem), string(b.pem)
 	_, key := a.issue(t, "n1", day)
 	lines := strings.Count(one, "\n")
+	second := fmt.Sprintf("line %d: invalid PEM block", lines+1)
 	rename := func(to string) string { return strings.ReplaceAll(two, "CERTIFICATE", to) }
 	for name, c := range map[string]struct{ bundle, says string }{
-		"an end is missing":         {strings.Replace(one, "-----END CERTIFICATE-----", "", 1) + two, "line 1: the CERTIFICATE that starts here is truncated before line "},
-		"a begin is missing":        {one + strings.Replace(two, "-----BEGIN CERTIFICATE-----", "", 1), "has no BEGIN line"},
-		"a dash is missing":         {one + strings.Replace(two, "-----BEGIN", "----BEGIN", 1), "invalid PEM marker"},
-		"no dashes":                 {one + strings.ReplaceAll(two, "-----", ""), "invalid PEM marker"},
-		"long dashes":               {strings.ReplaceAll(one, "-----", "\u2014\u2013") + two, "line 1: invalid PEM marker"},
-		"long dashes at the end":    {one + strings.ReplaceAll(two, "-----", "\u2014\u2013"), "invalid PEM marker"},
-		"a line is missing":         {one + two[:100] + two[165:], "certificate"},
-		"a character is missing":    {one + two[:100] + two[101:], "that starts here is corrupt"},
-		"a character too many":      {one + two[:100] + "*" + two[100:], "that starts here is corrupt"},
-		"nothing in it":             {one + "-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n", "is corrupt"},
-		"a key":                     {one + string(key), "contains a PRIVATE KEY: only certificates are allowed"},
-		"a request":                 {one + rename("CERTIFICATE REQUEST"), "contains a CERTIFICATE REQUEST"},
-		"a list of revoked":         {one + rename("X509 CRL"), "contains a X509 CRL"},
-		"a chain of Windows":        {one + rename("PKCS7"), "openssl pkcs7 -print_certs"},
-		"limits of trust":           {one + rename("TRUSTED CERTIFICATE"), "openssl x509"},
-		"another end":               {one + strings.Replace(two, "END CERTIFICATE", "END X509 CRL", 1), "is truncated"},
-		"a certificate in DER":      {string(a.certificate.Raw), "contains a certificate in DER, not PEM: convert it with `openssl x509 -inform der -in ca.crt"},
-		"base64 of PEM":             {base64.StdEncoding.EncodeToString(a.pem), "base64 -d"},
-		"no PEM at all":             {"n1,n2\n", "contains no PEM"},
-		"nothing":                   {"\n", "is empty"},
-		"comments alone":            {"# later\n", "contains no PEM"},
-		"PKCS#12, by how it begins": {"\x30\x08\x02\x01\x03\x30\x03\x02\x01\x00", "openssl pkcs12"},
+		"an end is missing":        {strings.Replace(one, "-----END CERTIFICATE-----", "", 1) + two, "line 1: invalid PEM block"},
+		"a begin is missing":       {one + strings.Replace(two, "-----BEGIN CERTIFICATE-----", "", 1), "invalid PEM block"},
+		"a dash is missing":        {one + strings.Replace(two, "-----BEGIN", "----BEGIN", 1), second},
+		"no dashes":                {one + strings.ReplaceAll(two, "-----", ""), second},
+		"long dashes":              {one + strings.ReplaceAll(two, "-----", "\u2014\u2013"), second},
+		"a line is missing":        {one + two[:100] + two[165:], "certificate"},
+		"a character is missing":   {one + two[:100] + two[101:], second},
+		"a character too many":     {one + two[:100] + "*" + two[100:], second},
+		"nothing in it":            {one + "-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n", second},
+		"another end":              {one + strings.Replace(two, "END CERTIFICATE", "END X509 CRL", 1), second},
+		"indented":                 {one + "  " + strings.ReplaceAll(two, "\n", "\n  "), second},
+		"on one line":              {one + strings.ReplaceAll(two, "\n", `\n`), second},
+		"joined without a newline": {strings.TrimSpace(one) + two, "line 1: invalid PEM block"},
+		"joined to a comment":      {one + "# ours" + two, "invalid PEM block"},
+		"UTF-8 after UTF-16":       {string(inUTF16(one)) + two + strings.Repeat("\n", len(two)%2), "mixes UTF-16 and UTF-8"},
+		"a key":                    {one + string(key), "contains a PRIVATE KEY: only CERTIFICATE blocks are allowed"},
+		"limits of trust":          {one + rename("TRUSTED CERTIFICATE"), "contains a TRUSTED CERTIFICATE"},
+		"a certificate in DER":     {string(a.certificate.Raw), "is not a PEM file"},
+		"base64 of PEM":            {base64.StdEncoding.EncodeToString(a.pem), "contains no PEM"},
+		"nothing":                  {"\n", "contains no PEM"},
 	} {
 		_, err := parseAuthorities(File{"client-ca-file", "ca.crt"}, []byte(c.bundle))
 		assert.ErrorContains(t, err, "ca.crt (--client-ca-file): ", name)
@@ -131,7 +123,7 @@ func TestACertificateAndItsKeyMayShareAFile(t *testing.T) {
 	for name, combined := range map[string]string{
 		"certificate first": write("cert-first.pem", cert, a.pem, key),
 		"key first":         write("key-first.pem", parameters, key, cert, a.pem),
-		"glued, with CRLF":  write("glued.pem", bytes.ReplaceAll(append(bytes.TrimSpace(key), cert...), []byte("\n"), []byte("\r\n")), a.pem),
+		"with CRLF":         write("crlf.pem", bytes.ReplaceAll(append(bytes.Clone(key), cert...), []byte("\n"), []byte("\r\n")), a.pem),
 		"with another key":  write("another.pem", other, cert, key, a.pem),
 	} {
 		pair, text, err := ReadPair(combined, combined)

@@ -35,17 +35,7 @@ func ReadFile(path string) (*api.Config, error) {
 
 // Parse is ReadFile for the content of the file at path.
 func Parse(path string, data []byte) (*api.Config, error) {
-	marks := 0
-	for _, mark := range []string{",", ":", "[", "{", "-", "?"} {
-		marks += bytes.Count(data, []byte(mark))
-	}
-	if marks > mostMarks {
-		return nil, errors.New("the file has too many YAML values to be a kubeconfig")
-	}
-	if err := textfile.CheckAliases(data); err != nil {
-		return nil, err
-	}
-	config, err := clientcmd.Load(data)
+	config, err := Decode(data)
 	if err != nil {
 		return nil, err
 	}
@@ -59,6 +49,28 @@ func Parse(path string, data []byte) (*api.Config, error) {
 		context.LocationOfOrigin = path
 	}
 	return config, clientcmd.ResolveLocalPaths(config)
+}
+
+// Decode parses a kubeconfig and leaves its paths as they are. It rejects what client-go would silently drop: duplicate
+// keys, further documents, and the text after a misindented line.
+func Decode(data []byte) (*api.Config, error) {
+	marks := 0
+	for _, mark := range []string{",", ":", "[", "{", "-", "?"} {
+		marks += bytes.Count(data, []byte(mark))
+	}
+	if marks > mostMarks {
+		return nil, errors.New("the file has too many YAML values to be a kubeconfig")
+	}
+	documents, err := textfile.Documents(data)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(documents) == 0:
+		return api.NewConfig(), nil
+	case len(documents) > 1:
+		return nil, fmt.Errorf("line %d: found a second document, but only one is allowed", documents[1].Line)
+	}
+	return clientcmd.Load(documents[0].JSON)
 }
 
 // merge reads files as kubectl does: the first that has a name or a current context wins.

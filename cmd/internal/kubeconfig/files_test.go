@@ -53,6 +53,20 @@ func TestFilesWithoutEndAreRefused(t *testing.T) {
 	}
 }
 
+func TestNoPartOfAKubeconfigIsDropped(t *testing.T) {
+	for text, want := range map[string]string{
+		"current-context: a\ncurrent-context: b": `line 2: duplicate key "current-context"`,
+		"current-context: a\n---\nusers: []":     "line 3: found a second document",
+		"  current-context: a\nusers: []":        "did not find expected <document start>",
+	} {
+		_, err := Decode([]byte(text))
+		assert.ErrorContains(t, err, want, text)
+	}
+	config, err := Decode([]byte("# no clusters yet\n"))
+	require.NoError(t, err)
+	assert.Empty(t, config.Clusters)
+}
+
 func TestALargeTrustStoreIsRead(t *testing.T) {
 	url, ca := apiServer(t)
 	dir := t.TempDir()

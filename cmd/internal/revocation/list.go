@@ -78,7 +78,7 @@ func Parse(data []byte) (*List, error) {
 		return nil, errors.New("the file is empty: to revoke nothing, add a comment line that starts with #")
 	}
 	l := &List{entries: map[subject]Entry{}}
-	for i, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n") {
+	for i, line := range strings.Split(string(text), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}

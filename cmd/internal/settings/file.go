@@ -1,10 +1,8 @@
 package settings
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"math/big"
 	"slices"
@@ -50,37 +48,23 @@ func fromFile(flags *pflag.FlagSet, path string) error {
 }
 
 // onlyDocument returns the mapping that a file holds, nil if the file is empty or has only comments.
-func onlyDocument(path string, data []byte) (root *yaml.Node, err error) {
-	text, err := textfile.Text(data)
+func onlyDocument(path string, data []byte) (*yaml.Node, error) {
+	documents, err := textfile.YAML(data)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	for {
-		var document yaml.Node
-		err := decoder.Decode(&document)
-		if errors.Is(err, io.EOF) {
-			return root, nil
-		}
-		if err != nil {
-			if _, better := textfile.Documents(data); better != nil { // its error explains templates and tabs
-				err = better
-			}
-			return nil, fmt.Errorf("%s: %w", path, err)
-		}
-		if len(document.Content) == 0 || isNull(document.Content[0]) {
-			continue // nothing but comments
-		}
-		next := document.Content[0]
-		switch {
-		case next.Kind != yaml.MappingNode:
-			return nil, fmt.Errorf("%s:%d: expected KEY: VALUE", path, next.Line)
-		case root != nil:
-			return nil, fmt.Errorf("%s:%d: found a second YAML document (the first starts on line %d): the file must contain only one",
-				path, next.Line, root.Line)
-		}
-		root = next
+	if len(documents) == 0 {
+		return nil, nil
 	}
+	root := documents[0].Content[0]
+	if root.Kind != yaml.MappingNode {
+		return nil, fmt.Errorf("%s:%d: expected KEY: VALUE", path, root.Line)
+	}
+	if len(documents) > 1 {
+		return nil, fmt.Errorf("%s:%d: found a second YAML document (the first starts on line %d): the file must contain only one",
+			path, documents[1].Content[0].Line, root.Line)
+	}
+	return root, nil
 }
 
 func fromKey(flags *pflag.FlagSet, key string, value *yaml.Node, source string) error {
@@ -130,21 +114,18 @@ func flagText(flag *pflag.Flag, value *yaml.Node) (string, error) {
 		return "", errors.New("must be a list, not a map")
 	}
 	var all []string
-	step, size := 1, 0
+	step := 1
 	if value.Kind == yaml.MappingNode {
 		step = 2
 	}
 	for i := 0; i < len(value.Content); i += step {
-		if size > smallfile.Limit {
-			return "", fmt.Errorf("is larger than %d bytes after expanding YAML aliases", smallfile.Limit)
-		}
 		item := target(value.Content[i+step-1])
 		if kind == pairsType && step == 1 && item.Kind == yaml.MappingNode { // a list of NAME: VALUE
 			pairs, err := flagText(flag, item)
 			if err != nil {
 				return "", err
 			}
-			all, size = append(all, pairs), size+len(pairs)+len(item.Content)
+			all = append(all, pairs)
 			continue
 		}
 		if item.Kind != yaml.ScalarNode {
@@ -158,7 +139,7 @@ func flagText(flag *pflag.Flag, value *yaml.Node) (string, error) {
 			return "", fmt.Errorf("%q is not NAME=VALUE", text)
 		}
 		if text != "" {
-			all, size = append(all, quoted(text)), size+len(text)
+			all = append(all, quoted(text))
 		}
 	}
 	return strings.Join(all, ","), nil

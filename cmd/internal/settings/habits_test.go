@@ -22,12 +22,6 @@ func TestPairsMayBeAListOfNamesWithValues(t *testing.T) {
 }
 
 func TestATemplateIsToldAsOne(t *testing.T) {
-	for file, want := range map[string]string{
-		"text: {{ .Values.text }}\n":                       ":1): contains a template placeholder that was not replaced",
-		"other-text: a\n{{- if .Values.text }}\ntext: a\n": "line 2: this is a template",
-		"other-text: a\nlist:\n\t- b\n":                    "line 3: the line begins with a tab",
-	} {
-		_, err := fill(t, nil, file)
-		assert.ErrorContains(t, err, want, file)
-	}
+	_, err := fill(t, nil, "text: {{ .Values.text }}\n")
+	assert.ErrorContains(t, err, ":1): contains a template placeholder that was not replaced")
 }

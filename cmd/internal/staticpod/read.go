@@ -17,6 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/internal/settings"
 	"github.com/leasehold/leasehold/cmd/internal/smallfile"
+	"github.com/leasehold/leasehold/httpapi/textfile"
 )
 
 // Error is a problem with a manifest, or with a file that it names.
@@ -73,6 +74,9 @@ func readManifest(file string) (*Local, error) {
 
 // decode parses as the kubelet's tryDecodeSinglePod does, without its validation. With an error, it returns what a lenient parser finds.
 func decode(data []byte) (pod corev1.Pod, err error) {
+	if _, err := textfile.YAML(data); errors.Is(err, textfile.ErrExpansion) {
+		return pod, err
+	}
 	converted, err := utilyaml.ToJSON(data)
 	if err == nil {
 		err = json.Unmarshal(converted, &pod)

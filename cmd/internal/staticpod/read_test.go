@@ -36,6 +36,7 @@ func TestAnEditedManifestIsReadOrItsErrorIsNamed(t *testing.T) {
 		"no volumes":      {upTo("  volumes:"), "truncated", true},
 		"no last volume":  {upTo("  - name: key"), `volume "key"`, true},
 		"tab":             {edit("    - serve", "\t- serve"), "line 29", false},
+		"aliases":         {good + "x: &x " + strings.Repeat("x", 100_000) + "\nz: [" + strings.Repeat("*x,", 100) + "]", "YAML aliases", false},
 		"empty":           {"", "is empty", false},
 		"other object":    {"apiVersion: v1\nkind: ConfigMap", "ConfigMap", false},
 		"no container":    {upTo("  containers:"), "no container", false},

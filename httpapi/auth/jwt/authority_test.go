@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"math/big"
-	"strings"
 	"testing"
 	"time"
 
@@ -31,7 +30,7 @@ func anotherAuthority(t *testing.T) string {
 func TestEveryAuthorityOfAnIssuerCounts(t *testing.T) {
 	h := openHouse(t)
 	h.newKey(t, "one", jose.ES256)
-	joined := anotherAuthority(t) + strings.TrimSpace(anotherAuthority(t)) + h.authority() // as cat joins files without a last newline
+	joined := anotherAuthority(t) + anotherAuthority(t) + h.authority()
 	s := issuers(t, configuration(h.URL, joined), nil)
 	require.Eventually(t, func() bool { return s.Health()[h.URL] == nil }, patience, 10*time.Millisecond)
 

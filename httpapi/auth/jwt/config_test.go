@@ -55,7 +55,7 @@ func TestConfigurationsThatSayNothingOrTooMuchAreRefused(t *testing.T) {
 		{"# nothing\n", keys, "the file is empty"},
 		{head + "jwt:\n", keys, "lists no issuer"},
 		{oneIssuer + "---\n" + oneIssuer, keys, "line 9: found a second document"},
-		{oneIssuer + "jwt: []\n", keys, `line 7: key "jwt" already set in map`},
+		{oneIssuer + "jwt: []\n", keys, `line 7: duplicate key "jwt"`},
 		{oneIssuer, "", "keys of " + far + ": the file is empty"},
 		{oneIssuer, keys + keys, "found a second document"},
 		{oneIssuer, `{"keys": []}`, "JSON Web Key Set with at least one key"},

@@ -29,7 +29,7 @@ var errPaced = errors.New("requests to the JWT issuer are rate limited")
 func newTransport(authorities string) (*http.Transport, error) {
 	var roots *x509.CertPool
 	if authorities != "" {
-		all, err := pemfile.Certificates("FILE", []byte(authorities))
+		all, err := pemfile.Certificates([]byte(authorities))
 		if err != nil {
 			return nil, fmt.Errorf("certificateAuthority: %w", err)
 		}

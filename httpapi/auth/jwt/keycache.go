@@ -59,7 +59,7 @@ func originOf(issuer apiserver.Issuer) origin {
 		o.CAs = []string{"system"}
 		return o
 	}
-	all, _ := pemfile.Certificates("FILE", []byte(issuer.CertificateAuthority)) // newTransport has checked them
+	all, _ := pemfile.Certificates([]byte(issuer.CertificateAuthority)) // newTransport has checked them
 	for _, ca := range all {
 		o.CAs = append(o.CAs, fmt.Sprintf("%x", sha256.Sum256(ca.Raw)))
 	}

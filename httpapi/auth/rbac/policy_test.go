@@ -227,11 +227,11 @@ func TestFaultyManifestsAreRefusedWithTheirPlace(t *testing.T) {
 	}
 	for name, c := range map[string]struct{ text, want string }{
 		"a name that YAML takes for false": {binding("subjects: [{kind: User, name: no}]"), "subjects.name: must be a string, got bool: put it in quotes"},
-		"no yaml":                          {"a: [", "x.yaml: line 1: "},
+		"no yaml":                          {"a: [", "x.yaml: yaml: line 1: "},
 		"no object":                        {"\n[]", "x.yaml: document at line 2: not a Kubernetes object"},
 		"unknown field":                    {role("rules: [{verb: [get], apiGroups: [a], resources: [b]}]"), `unknown field "rules[0].verb"`},
 		"field in other case":              {role("Rules: []"), `unknown field "Rules"`},
-		"field twice":                      {role("rules: []\nrules: []"), "already"},
+		"field twice":                      {role("rules: []\nrules: []"), `duplicate key "rules"`},
 		"mistyped kind":                    {head + "kind: Rolebinding", `kind "Rolebinding" is not Role`},
 		"old version":                      {"apiVersion: rbac.authorization.k8s.io/v1alpha1\nkind: Role", "expected rbac.authorization.k8s.io/v1"},
 		"version of before with others":    {"apiVersion: v1\nkind: ServiceAccount\n---\napiVersion: rbac.authorization.k8s.io/v1alpha1\nkind: RoleList", "line 4: apiVersion \"rbac.authorization.k8s.io/v1alpha1\""},
@@ -274,7 +274,7 @@ func TestFaultyManifestsAreRefusedWithTheirPlace(t *testing.T) {
 				_, err = New(m)
 			}
 			require.ErrorContains(t, err, c.want)
-			assert.Regexp(t, `x.yaml: (document at )?line \d+: `, err.Error())
+			assert.Regexp(t, `x.yaml: (document at |yaml: )?line \d+: `, err.Error())
 		})
 	}
 }

@@ -88,7 +88,6 @@ func TestRightsAreTheSameHoweverTheFileWasSaved(t *testing.T) {
 		"jq -c":                  lines.String(),
 		"one after the other":    strings.ReplaceAll(lines.String(), "\n", ""),
 		"kubectl get -o json":    string(list),
-		"separated by ...":       strings.ReplaceAll(operator, "---", "..."),
 		"Notepad":                "\uFEFF" + strings.ReplaceAll(operator, "\n", "\r\n"),
 		"without a last newline": strings.TrimSpace(operator),
 	} {

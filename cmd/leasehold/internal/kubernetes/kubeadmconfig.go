@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/leasehold/leasehold/cmd/internal/smallfile"
+	"github.com/leasehold/leasehold/httpapi/textfile"
 )
 
 var errNoKubeadmConfig = errors.New("the input has no ClusterConfiguration; pipe in the output of: kubectl -n kube-system get configmap kubeadm-config -o yaml")
@@ -23,11 +24,11 @@ func editKubeadmConfig(input io.Reader, flags []listFlag, notes map[string]strin
 		return "", err
 	}
 	var configMap, config map[string]any
-	if err := utilyaml.Unmarshal(text, &configMap); err != nil {
+	if err := decodeObject(text, &configMap); err != nil {
 		return "", fmt.Errorf("%w: %w", errNoKubeadmConfig, err)
 	}
 	inner, _, _ := unstructured.NestedString(configMap, "data", "ClusterConfiguration")
-	if err := utilyaml.Unmarshal([]byte(inner), &config); err != nil {
+	if err := decodeObject([]byte(inner), &config); err != nil {
 		return "", fmt.Errorf("ClusterConfiguration: %w", err)
 	}
 	if config["kind"] != "ClusterConfiguration" {
@@ -49,6 +50,18 @@ func editKubeadmConfig(input io.Reader, flags []listFlag, notes map[string]strin
 	}
 	text, err = yaml.Marshal(configMap)
 	return string(text), err
+}
+
+// decodeObject decodes the only document of a text. It leaves object unchanged if the text is empty.
+func decodeObject(text []byte, object *map[string]any) error {
+	documents, err := textfile.Documents(text)
+	if err != nil || len(documents) == 0 {
+		return err
+	}
+	if len(documents) > 1 {
+		return fmt.Errorf("line %d: found a second document, but only one is allowed", documents[1].Line)
+	}
+	return utilyaml.Unmarshal(documents[0].JSON, object)
 }
 
 // setFlags edits apiServer.extraArgs, which is a map in v1beta3 and a list since v1beta4.

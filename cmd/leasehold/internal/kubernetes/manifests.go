@@ -169,7 +169,7 @@ func readBundle(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := pemfile.Certificates(path, data); err != nil {
+	if _, err := pemfile.Certificates(data); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return data, nil

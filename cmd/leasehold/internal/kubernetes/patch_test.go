@@ -105,6 +105,7 @@ func TestPatchRefusesBadInputAndPrintsNothing(t *testing.T) {
 		{kubeadmConfig(t, "v1beta4", `clusterName: "a\u009b"`), "config", "control characters"},
 		{"", "config", "kubectl -n kube-system get configmap"},
 		{"NAME DATA\nkubeadm-config 1", "config", "kubectl -n kube-system get configmap"},
+		{kubeadmConfig(t, "v1beta4", "a: 1\na: 2"), "config", `duplicate key "a"`},
 		{kubeadmConfig(t, "v1beta4", "apiServer: 1"), "config", "apiServer must be an object"},
 		{kubeadmConfig(t, "v1beta4", "apiServer: {extraArgs: {v: '2'}}"), "config", "wrong format for apiVersion kubeadm.k8s.io/v1beta4"},
 	} {

@@ -204,7 +204,7 @@ func TestAnIssuersFileMayHoldItsKeyAndTextBesideItsCertificates(t *testing.T) {
 	above, _, err := ca.NewAuthority("above", 10, time.Now())
 	require.NoError(t, err)
 	path := filepath.Join(dir, "ca.pem")
-	combined := "\ufeffBag Attributes\n" + string(key) + strings.TrimSpace(string(cert)) + string(above)
+	combined := "\ufeffBag Attributes\n" + string(key) + string(cert) + string(above)
 	require.NoError(t, os.WriteFile(path, []byte(strings.ReplaceAll(combined, "\n", "\r\n")), 0o600))
 	opened, err := ca.OpenAuthority(ca.KeyPair{Cert: path, Key: path})
 	require.NoError(t, err)

@@ -2,9 +2,7 @@ package bundle
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"path"
 	"regexp"
@@ -41,21 +39,16 @@ func (s *Settings) parse(data []byte) error {
 	if err != nil {
 		return err
 	}
-	if _, err := textfile.Documents(data); err != nil { // it bounds aliases, and explains tabs and templates
+	if _, err := textfile.Documents(data); err != nil { // it rejects duplicate keys at any depth
 		return err
 	}
 	s.Header = strings.Join(commentLine.FindAllString(string(text), -1), "\n") // the decoder drops the comments of an empty file
-	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {
-		var document yaml.Node
-		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
-		}
+	documents, err := textfile.YAML(text)
+	if err != nil {
+		return err
+	}
+	for _, document := range documents {
 		root := document.Content[0]
-		if root.Tag == "!!null" {
-			continue
-		}
 		if root.Kind != yaml.MappingNode || s.entries != nil || len(root.Content) > 2000 {
 			return fmt.Errorf("line %d: expected a single YAML document of KEY: VALUE pairs, with at most 1000 keys", root.Line)
 		}
@@ -67,6 +60,7 @@ func (s *Settings) parse(data []byte) error {
 			s.entries = append(s.entries, entry{pair[0], withoutAliases(pair[1])})
 		}
 	}
+	return nil
 }
 
 func withoutAliases(node *yaml.Node) *yaml.Node {

@@ -187,7 +187,7 @@ func authorityIn(secret *corev1.Secret) (*ca.Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	all, err := pemfile.Certificates(name, secret.Data[corev1.TLSCertKey])
+	all, err := pemfile.Certificates(secret.Data[corev1.TLSCertKey])
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

@@ -120,7 +120,7 @@ func (c *clientUpdate) putPair(path string, cert, key []byte) {
 }
 
 func (c *clientUpdate) rewriteKubeconfig(path string, data []byte, changed bool) error {
-	file, err := clientcmd.Load(data) // unlike kubeconfig.Parse, it keeps relative paths
+	file, err := kubeconfig.Decode(data) // unlike kubeconfig.Parse, it keeps relative paths
 	if err != nil {
 		c.note("warning: skipped %s: %v", path, err)
 		return nil
