@@ -79,7 +79,7 @@ func (s *site) await(script, pattern string) {
 // saveAs matches the PATH in "as `PATH`", or a heading. The last match before a block names its file.
 var saveAs = regexp.MustCompile("(?m)^#+ |\\bas\\s+`([^`\\s]+)`")
 
-// blocks returns those of a section and its subsections. page is relative to docs/operations, such as install.md or v0.4.0/install.md.
+// blocks returns those of a section and its subsections. page is relative to docs/operations, such as install.md or v0.7.0/install.md.
 func (s *site) blocks(page, heading string) []manual.Block {
 	s.t.Helper()
 	version, name, _ := strings.Cut(page, "/")

@@ -18,10 +18,8 @@ import (
 
 // The versions that a site can install. Each has leasehold and leasehold.deb in /in/VERSION.
 const (
-	current   = "current"
-	previous  = "v0.6.0" // the last one that reports no digest
-	unchecked = "v0.5.0" // the last one that installs bundles without checking them on the host
-	former    = "v0.4.0" // the last one whose settings are only on the hosts
+	current  = "current"
+	previous = "v0.7.0"
 )
 
 // site is a workstation and the hosts host1 to host4. Each host has its own root, network namespace and systemd. The workstation is the
@@ -164,27 +162,22 @@ func siteInputs(t *testing.T) string {
 	need(t, "apt", "git", "ip", "kubectl", "systemctl")
 	needLogin(t)
 	dir := filepath.Join(devtest.Dir(), "site")
-	released := map[string]string{}
-	for _, version := range []string{former, unchecked, previous} {
-		released[version] = filepath.Join(repository, "bin", "leasehold-"+version)
-		if _, err := os.Stat(released[version]); err != nil {
-			released[version] = devtest.Former(t, version)
-		}
+	released := filepath.Join(repository, "bin", "leasehold-"+previous)
+	if _, err := os.Stat(released); err != nil {
+		released = devtest.Former(t, previous)
 	}
 	packSite.Do(func() {
 		binary, err := devtest.Server()
 		require.NoError(t, err)
 		sh(t, `mkdir -p "$2/bin" "$2/etc" "$2/current"; cp -a /etc/alternatives /etc/login.defs "$2/etc"
 			cp "$(command -v kubectl)" "$2/bin"; cp -r "$1/docs" "$3" "$2/current"`, repository, dir, binary)
-		for version, old := range released {
-			sh(t, `mkdir "$2/$3"; cp "$4" "$2/$3/leasehold"
-				git -C "$1" archive "$(cat ../leasehold/testdata/released/$3/COMMIT)" docs | tar -x -C "$2/$3"`, repository, dir, version, old)
-		}
+		sh(t, `mkdir "$2/$3"; cp "$4" "$2/$3/leasehold"
+			git -C "$1" archive "$(cat ../leasehold/testdata/released/$3/COMMIT)" docs | tar -x -C "$2/$3"`, repository, dir, previous, released)
 		r, err := newRelease(binary, time.Now(), dir)
 		require.NoError(t, err)
 		contents, err := r.contents(binary)
 		require.NoError(t, err)
-		for name, version := range map[string]string{former: former, unchecked: unchecked, previous: previous, current: r.version + "+next"} {
+		for name, version := range map[string]string{previous: previous, current: r.version + "+next"} {
 			r.version, r.out = version, filepath.Join(dir, name)
 			require.NoError(t, contents.read("", filepath.Join(r.out, "leasehold")))
 			require.NoError(t, r.writePackagesOf(r.out, host, contents, "deb"))
