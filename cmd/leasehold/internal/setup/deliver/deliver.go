@@ -82,8 +82,6 @@ func (d *Delivery) Run(ctx context.Context) error {
 		return fmt.Errorf("dry run: %w", d.blocked)
 	case d.DryRun && len(missed) > 0:
 		return fmt.Errorf("dry run: could not check the change on %s", strings.Join(missed, ", "))
-	case d.DryRun && slices.ContainsFunc(d.Hosts, (*Host).unchecked):
-		return errors.New("dry run: could not check some hosts, because their version of leasehold is too old")
 	case d.DryRun:
 		return preview.Verdict(d.reports()...)
 	}
@@ -150,17 +148,13 @@ func (d *Delivery) install(ctx context.Context, h *Host) {
 	case h.err != nil:
 	case h.New && slices.ContainsFunc(d.Hosts, func(other *Host) bool { return other.answered && other.failed() }): // it would start without that host's edits
 	case d.blocked == nil && !h.rejects():
-		older := h.unchecked() // it checks only now, and its local edit must not keep revocations from the others
-		if h.answer(ctx, d, answerInstall); h.failed() && !older && d.Only == "" {
+		h.answer(ctx, d, answerInstall)
+		if h.failed() && d.Only == "" {
 			d.blocked = fmt.Errorf("the installation failed on %s", h.ID)
 		}
-	case onlyRevokes && !h.rejects() && !h.New && !(h.unchecked() && h.Differs) && !errors.Is(d.blocked, errDeclined):
+	case onlyRevokes && !h.rejects() && !h.New && !errors.Is(d.blocked, errDeclined):
 		h.answer(ctx, d, answerInstall)
-	case h.New && (h.unchecked() || !h.report.Revokes):
-	case h.unchecked():
-		if d.removed || slices.ContainsFunc(reports, func(r *preview.Report) bool { return r.Revokes }) {
-			fmt.Fprintf(d.Out, "%s: warning: this node may still accept the revoked certificates, because its version of leasehold is too old to install revocations separately\n", h.ID)
-		}
+	case h.New && !h.report.Revokes:
 	case d.removed:
 		h.answer(ctx, d, answerRevokeRemoved)
 	case h.report.Revokes && !h.revoked:
@@ -249,11 +243,8 @@ func (d *Delivery) show() {
 }
 
 func (d *Delivery) findings(h *Host) []string {
-	switch {
-	case h.err != nil:
+	if h.err != nil {
 		return []string{"not checked: " + h.err.Error()}
-	case h.unchecked():
-		return []string{"warning: not checked, because the host's version of leasehold cannot preview configuration changes; upgrade leasehold on that host"}
 	}
 	r := h.report
 	var lines []string

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -27,12 +26,8 @@ type Host struct {
 	Sudo    bool
 	New     bool // it joins the cluster
 	Reuses  bool // it is the host of the node that is removed
-	Differs bool // it has settings of its own, so the reports of other hosts do not describe its bundle
-	// Shell commands that run around the installation, and in its place, without a check and with the bundle as an argument. Each may be "".
-	Before, After, Instead string
-	// A host that cannot check a bundle confirms the installation with the output of the command Proof, which must contain all of Proves.
-	Proof  string
-	Proves []string
+	// Shell commands that run around the installation. Each may be "".
+	Before, After string
 
 	session   *session        // nil before the check
 	report    *preview.Report // nil if the host has not checked its bundle
@@ -48,7 +43,6 @@ type Host struct {
 // The lines that tell a waiting session what to do. Any other ends it.
 const (
 	answerInstall       = "install"
-	answerUnchecked     = "unchecked" // without the flags that older versions lack
 	answerRevoke        = "revoke"
 	answerRevokeRemoved = "revoke-removed"
 )
@@ -92,10 +86,6 @@ func (h *Host) script(o Options, terminal bool) string {
 	revoke := func(flags string) string {
 		return install + " --only revocations" + flags + " $b && " + report(" --only revocations"+flags)
 	}
-	check, unchecked := report(flags+removed), install+" $b"
-	if h.Instead != "" {
-		check, unchecked = "report echo "+unknownFlag, h.Instead+" $b"
-	}
 	checked := whole(install+flags+" $b") + " && " + report(flags)
 	if !h.New && o.Only == "" { // the host may have been edited since the check
 		checked += " || { code=$?; test $code != 1 || " + install + " --only revocations $b; exit $code; }"
@@ -107,20 +97,22 @@ func (h *Host) script(o Options, terminal bool) string {
 	return strings.Join([]string{
 		fmt.Sprintf(`keep= b=%s.$$; trap "test \$? = 1 || test \"\$keep\" && mv $b %[1]s 2>/dev/null; rm -f $b" EXIT`, h.Bundle),
 		fmt.Sprintf(`trap "exit 130" HUP INT PIPE TERM; %s %s $b; stty -echo 2>/dev/null; printf "\036\036"`, take, h.Bundle),
-		`report() { printf "\036%s\036" "$("$@" 2>&1` + input + `)"; }`, check,
-		fmt.Sprintf("while read -r answer keep; do case $answer in %s) %s;; %s) %s && report %s;; %s) %s;; %s) %s;; *) exit 0;; esac%s || exit; done",
-			answerInstall, checked, answerUnchecked, whole(unchecked), sudo+h.Proof, answerRevoke, revoke(""), answerRevokeRemoved, revoke(removed), input),
+		`report() { printf "\036%s\036" "$("$@" 2>&1` + input + `)"; }`, report(flags + removed),
+		fmt.Sprintf("while read -r answer keep; do case $answer in %s) %s;; %s) %s;; %s) %s;; *) exit 0;; esac%s || exit; done",
+			answerInstall, checked, answerRevoke, revoke(""), answerRevokeRemoved, revoke(removed), input),
 	}, "; ")
 }
-
-// unknownFlag is in the report of v0.5.0.
-const unknownFlag = "unknown flag: --dry-run"
 
 // noResponse matches the errors of OpenSSH for a host that is off or gone.
 var noResponse = regexp.MustCompile(`connect to host .*(timed out|No route to host|Host is down|Host is unreachable)|Could not resolve hostname`)
 
-// check copies the bundle, and starts the session. It sets report or err, or neither for a host that cannot check a bundle.
-// It does nothing the second time.
+// unknownUsage matches the errors of a leasehold binary that lacks a command or a flag.
+var unknownUsage = regexp.MustCompile(`leasehold: unknown (command|flag)`)
+
+// errTooOld rejects a host that could not check its bundle, or could not confirm the installation with a digest.
+var errTooOld = errors.New("the host's version of leasehold is too old; upgrade leasehold on that host")
+
+// check copies the bundle, and starts the session. It sets report or err. It does nothing the second time.
 func (h *Host) check(ctx context.Context, d *Delivery) {
 	if h.session != nil {
 		return
@@ -150,17 +142,20 @@ func (h *Host) check(ctx context.Context, d *Delivery) {
 		return
 	}
 	var text string
-	if text, h.err = h.session.frame(ctx, checkLimit*d.Timeout); h.err != nil || strings.Contains(text, unknownFlag) && (d.Only == "" || h.Instead != "") {
+	text, h.err = h.session.frame(ctx, checkLimit*d.Timeout)
+	if h.err != nil {
 		return
 	}
-	switch h.report = parseReport(text); {
-	case h.report == nil && strings.Contains(text, unknownFlag):
-		h.err = errors.New("the host's version of leasehold does not support --only; upgrade leasehold there")
-	case h.report == nil:
+	report := parseReport(text)
+	switch {
+	case report == nil && unknownUsage.MatchString(text), report != nil && !report.Created.IsZero() && report.Digest == "":
+		h.err = errTooOld
+	case report == nil:
 		h.err = errors.New(cmp.Or(strings.TrimSpace(text), "`leasehold config install --dry-run` printed nothing on the host"))
-	case !h.report.Created.IsZero() && !h.report.Created.Equal(h.Created):
+	case !report.Created.IsZero() && !report.Created.Equal(h.Created):
 		h.report = &preview.Report{Problems: []string{"a concurrent `leasehold config deliver` replaced the bundle on the host; rerun this command"}}
 	default:
+		h.report = report
 		h.keeps = h.rejects() && !d.DryRun
 	}
 }
@@ -178,9 +173,6 @@ func parseReport(text string) *preview.Report {
 // answer lets the session go on, and waits for the host's confirmation.
 func (h *Host) answer(ctx context.Context, d *Delivery, answer string) {
 	whole := answer == answerInstall
-	if whole && h.unchecked() {
-		answer = answerUnchecked
-	}
 	h.answered, h.busy = true, true
 	h.send(answer)
 	text, err := h.session.frame(ctx, installLimit*d.Timeout)
@@ -195,9 +187,6 @@ func (h *Host) answer(ctx context.Context, d *Delivery, answer string) {
 
 // confirms reports whether the host's text after an installation proves it. An exit code does not: a session can end early with 0.
 func (h *Host) confirms(text string, whole bool, only string) bool {
-	if h.unchecked() {
-		return !slices.ContainsFunc(h.Proves, func(digest string) bool { return !strings.Contains(text, digest) })
-	}
 	r := parseReport(text)
 	if r == nil || !r.Created.Equal(h.Created) || len(r.Changes)+len(r.Losses) > 0 {
 		return false
@@ -205,7 +194,7 @@ func (h *Host) confirms(text string, whole bool, only string) bool {
 	if len(r.Problems) > 0 && (!whole || only != "") { // with --only, the host has then compared nothing
 		return false
 	}
-	return !whole || r.Digest == h.Digest || r.Digest == "" // v0.6.0 compares the digests itself, and reports only the changes
+	return !whole || r.Digest == h.Digest
 }
 
 // cause says why the host has no bundle, or returns "" if another host is the reason.
@@ -233,7 +222,6 @@ func (h *Host) close() {
 	}
 }
 
-func (h *Host) unchecked() bool     { return h.report == nil && h.err == nil }
 func (h *Host) rejects() bool       { return h.report != nil && len(h.report.Problems) > 0 }
 func (h *Host) reachedMember() bool { return !h.New && h.err == nil }
 

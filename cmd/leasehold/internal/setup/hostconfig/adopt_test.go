@@ -98,10 +98,9 @@ func TestAdoptionWithoutThePackageKeepsEachNodesPaths(t *testing.T) {
 	assert.Contains(t, s.sh("cat leasehold-n2/serve.yaml"), "backup-dir: leasehold-n2/backups\ntoken-auth-file: shared.csv\n")
 }
 
-func TestFormerInstallationIsRenewedWithTarAndAdoptedBeforeOtherChanges(t *testing.T) {
+func TestFormerInstallationIsRenewedAndAdoptedBeforeOtherChanges(t *testing.T) {
 	s := recordedSite(t, "v0.4.0")
 	s.run("pki renew")
-	assert.Equal(t, "leasehold/peer.crt\nleasehold/peer.key\nleasehold/server.crt\nleasehold/server.key\n", s.sh("tar -tf a-renewed.tar"))
 	assert.Regexp(t, `(?s)config export.*config adopt.*config deliver .* a.bundle b.bundle d.bundle`, s.run("init --join d --replace n3"))
 	s.refuses("pki revoke --user alice", "add --force")
 	assert.Regexp(t, `(?s)config adopt.*config deliver a.bundle`, s.run("pki revoke --user alice --force"))

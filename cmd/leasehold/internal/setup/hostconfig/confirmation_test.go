@@ -5,14 +5,10 @@ package hostconfig
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 )
-
-// withoutDigest, in HOST.sudo, reports as v0.6.0 does.
-const withoutDigest = `case $* in *--dry-run*) "$@" --root "$HOST_ROOT" | sed 's/"digest":"[^"]*",//'; exit;; esac`
 
 // nthSudo runs a command in place of one call of sudo.
 func nthSudo(n int, command string) string {
@@ -34,41 +30,29 @@ func TestHostIsUpdatedOnlyIfItConfirms(t *testing.T) {
 		"the confirmation has another digest": {"", nthSudo(3, `"$@" --root "$HOST_ROOT" | sed 's/"digest":"/&0/'; exit`)},
 		"the confirmation has another date":   {"", nthSudo(3, `"$@" --root "$HOST_ROOT" | sed 's/"created":"2/"created":"1/'; exit`)},
 	}
-	versions := map[string]string{"current": "", "v0.6.0": withoutDigest, "v0.5.0": olderHost}
 	s := newConnectedSite(t)
 	s.add("pki/config/rights/team.yaml", binding("app"))
 	s.deliver("config bundle")
 	s.sh("cp -a b installed; rm pki/config/rights/team.yaml") // every file of the bundle is there already
-	for version, sudo := range versions {
-		for name, fault := range faults {
-			if version == "v0.5.0" && strings.Contains(name, "has another") {
-				continue
-			}
-			s.sh(`rm -rf b b.log; cp -a installed b; printf '%s\n' "$0" >b.ssh; printf '%s\n' "$1" "$2" >b.sudo`, fault[0], fault[1], sudo)
-			s.run("config bundle")
-			assert.Contains(t, s.script(1), "NOT UPDATED: n2: ", "%s: %s", version, name)
-		}
-		s.sh(`rm -r b b.ssh; cp -a installed b; printf '%s\n' "$0" >b.sudo`, sudo)
-		s.script(0)
-		assert.NoFileExists(t, "b/etc/leasehold/rights/team.yaml", version)
+	for name, fault := range faults {
+		s.sh(`rm -rf b b.log; cp -a installed b; printf '%s\n' "$0" >b.ssh; printf '%s\n' "$1" >b.sudo`, fault[0], fault[1])
+		s.run("config bundle")
+		assert.Contains(t, s.script(1), "NOT UPDATED: n2: ", name)
 	}
+	s.sh(`rm -r b b.ssh b.sudo; cp -a installed b`)
+	s.script(0)
+	assert.NoFileExists(t, "b/etc/leasehold/rights/team.yaml")
 }
 
 func TestPartOfABundleNeedsAConfirmationToo(t *testing.T) {
-	for _, sudo := range []string{"", withoutDigest} {
-		s := newConnectedSite(t)
-		s.add("b.sudo", "case $* in *--dry-run*) ;; *) exit 0;; esac\n"+sudo)
-		s.run("pki renew")
-		assert.Contains(t, s.script(1, "--only", "certificates"), "NOT UPDATED: n2.")
-		s.run("pki revoke --user alice --force")
-		s.edit("a", "serve.yaml", "log-level: debug")
-		s.add("pki/config/rights/team.yaml", binding("app"))
-		assert.Contains(t, s.script(1), "only the revocations are installed on n1, n3;")
-	}
-	s := recordedSite(t, "v0.4.0").connected()
-	s.add("b.sudo", "test $1 != tar || exit 0")
+	s := newConnectedSite(t)
+	s.add("b.sudo", "case $* in *--dry-run*) ;; *) exit 0;; esac")
 	s.run("pki renew")
-	assert.Contains(t, s.script(1), "NOT UPDATED: n2.")
+	assert.Contains(t, s.script(1, "--only", "certificates"), "NOT UPDATED: n2.")
+	s.run("pki revoke --user alice --force")
+	s.edit("a", "serve.yaml", "log-level: debug")
+	s.add("pki/config/rights/team.yaml", binding("app"))
+	assert.Contains(t, s.script(1), "only the revocations are installed on n1, n3;")
 }
 
 func TestReportWithAProblemConfirmsNoPartOfABundle(t *testing.T) {

@@ -100,9 +100,6 @@ func TestDryRunTellsByItsExitCodeAndChangesNothing(t *testing.T) {
 func TestDryRunFailsUnlessEveryHostAcceptsItsBundleAndLeavesNoneBehind(t *testing.T) {
 	s := newConnectedSite(t)
 	s.run("pki renew")
-	s.add("a.sudo", olderHost)
-	assert.Contains(t, s.script(1, "--dry-run"), "could not check some hosts, because their version of leasehold is too old")
-	s.sh("rm a.sudo")
 	s.run("pki node --id n1 --name extra --out a/etc/leasehold --force")
 	assert.Contains(t, s.script(1, "--dry-run", "--only", "certificates"), "the certificates were rejected by n1")
 	assert.Empty(t, s.sh("find a -name 'a-renewed.tar*'"))
@@ -140,21 +137,38 @@ func TestHostThatIsDownIsNotExcusedIfTheLeaderCannotBeAsked(t *testing.T) {
 	assert.Regexp(t, `(?s)n3: no longer a member.*NOT UPDATED: n2\.`, s.script(1))
 }
 
-func TestInvalidBundleIsNotInstalledOnHostsThatCannotCheckIt(t *testing.T) {
+// The hosts may have another version, which accepts more.
+func TestInvalidBundleIsNotInstalledEvenIfTheHostsAcceptIt(t *testing.T) {
 	s := newConnectedSite(t)
 	for _, host := range []string{"a", "b", "c"} {
-		s.add(host+".sudo", olderHost)
+		s.add(host+".sudo", `"$@" --root "$HOST_ROOT" | sed 's/"problems":/"ignored":/'; exit`)
 	}
 	s.add("pki/config/rights/team.yaml", "kind: [")
-	assert.Contains(t, s.delivery(1), "no host was changed")
+	out := s.delivery(1)
+	assert.NotContains(t, out, "REJECTED")
+	assert.Contains(t, out, "no host was changed")
 }
 
-func TestNewNodeDoesNotStartAfterAnOlderHostHasRejectedItsBundle(t *testing.T) {
+func TestHostWithAnOutdatedBinaryIsNamedAndLeftUnchanged(t *testing.T) {
+	for name, sudo := range map[string]string{
+		"no config command": `echo 'leasehold: unknown command "config" for "leasehold"' >&2; exit 1`,
+		"no dry run":        `echo 'leasehold: unknown flag: --dry-run; see "leasehold config install --help"' >&2; exit 1`,
+		"no digest":         `"$@" --root "$HOST_ROOT" | sed 's/"digest":"[^"]*",//'; exit`,
+	} {
+		s := newConnectedSite(t)
+		s.add("a.sudo", sudo)
+		s.add("pki/config/rights/team.yaml", binding("app"))
+		assert.Contains(t, s.delivery(1), "NOT UPDATED: n1: the host's version of leasehold is too old", name)
+		assert.NoFileExists(t, "a/etc/leasehold/rights/team.yaml", name)
+		assert.FileExists(t, "b/etc/leasehold/rights/team.yaml", name)
+	}
+}
+
+func TestNewNodeDoesNotStartAfterAnInstallationHasFailed(t *testing.T) {
 	s := newConnectedSite(t)
-	s.add("a.sudo", olderHost)
-	s.edit("a", "serve.yaml", "log-level: debug")
 	s.run("init --join d")
-	assert.Contains(t, s.script(1), "NOT UPDATED: n1 n4.")
+	s.add("d.ssh", "echo '# after the check' >>c/etc/leasehold/serve.yaml")
+	assert.Contains(t, s.script(1), "NOT UPDATED: n3 n4.")
 	assert.NoDirExists(t, "d/etc")
 }
 
@@ -247,28 +261,6 @@ func TestUnfinishedScriptOfAnEarlierVersionIsKept(t *testing.T) {
 	assert.Equal(t, "pki/deliver.sh\n", s.sh("sh pki/members.sh; ls pki/*.sh"))
 }
 
-func TestHostThatCannotCheckGetsItsBundleUnlessAnotherRejectsMoreThanARevocation(t *testing.T) {
-	s := newConnectedSite(t)
-	s.run("kubeconfig --user alice")
-	s.add("a.sudo", olderHost)
-	s.add("pki/config/rights/team.yaml", binding("app"))
-	s.run("config bundle")
-	assert.Regexp(t, "(?s)On n1:\n  warning: not checked.*n1: updated rights/team.yaml", s.script(0))
-
-	s.edit("b", "serve.yaml", "log-level: debug")
-	s.run("pki revoke --user alice")
-	s.sh("mv pki/config/rights/team.yaml .")
-	assert.Contains(t, s.script(1), "n1: warning: this node may still accept the revoked certificates")
-	assert.FileExists(t, "a/etc/leasehold/rights/team.yaml")
-	s.sh("mv team.yaml pki/config/rights")
-	s.add("pki/config/n1/serve.yaml", "log-level: warn")
-	s.script(1)
-	assert.NotContains(t, s.read("a", "serve.yaml"), "log-level")
-	s.sh("rm -r pki/config/n1")
-	s.script(1)
-	assert.True(t, s.revokes("a", "alice"))
-}
-
 func TestRevocationReachesAHostWithAnUnreadableFileOrALateEdit(t *testing.T) {
 	s := newConnectedSite(t)
 	s.run("kubeconfig --user alice")
@@ -295,14 +287,25 @@ func TestDeliveryInstallsOnlyTheBundleThatItHasCheckedOnAllMembers(t *testing.T)
 	assert.NoFileExists(t, "a/etc/leasehold/rights/draft.yaml")
 }
 
-func TestFormerInstallationIsRenewedWithTar(t *testing.T) {
+func TestRenewalBeforeTheAdoptionKeepsTheSettingsOfTheHosts(t *testing.T) {
 	s := recordedSite(t, "v0.4.0").connected()
-	for _, arguments := range [][]string{nil, {"--only", "certificates"}} {
+	s.edit("b", "serve.yaml", "log-level: debug")
+	settings := s.read("b", "serve.yaml")
+	for name, deliver := range map[string]func(){
+		"script":              func() { s.script(0) },
+		"--only certificates": func() { s.script(0, "--only", "certificates") },
+		"config deliver":      func() { s.delivery(0) },
+		"without ssh": func() {
+			s.refuses("config install --root b b-renewed.tar", "have not been adopted")
+			s.run("config install --only certificates --root b b-renewed.tar")
+		},
+	} {
 		s.run("pki renew")
-		s.script(0, arguments...)
-		assert.Equal(t, s.sh("cat pki/n2/peer.crt"), s.read("b", "peer.crt"))
+		deliver()
+		assert.Equal(t, s.sh("cat pki/n2/peer.crt"), s.read("b", "peer.crt"), name)
+		assert.Equal(t, settings, s.read("b", "serve.yaml"), name)
 	}
-	assert.NotContains(t, s.sh("cat b.log"), "leasehold config")
+	assert.Contains(t, s.delivery(1, "a-renewed.tar", "b.bundle"), "config adopt` first")
 }
 
 func TestOnlyCertificatesIgnoresOtherChangesAndLocalEdits(t *testing.T) {

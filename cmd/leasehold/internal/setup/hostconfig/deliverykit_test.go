@@ -100,5 +100,4 @@ func (s site) revokes(host, user string) bool {
 const (
 	poweredOff  = `echo "ssh: connect to host $host port 22: Connection timed out" >&2; exit 255`
 	keyRejected = `echo "$host: Permission denied (publickey)." >&2; exit 255`
-	olderHost   = `case $* in *--dry-run*) echo 'leasehold: unknown flag: --dry-run; see "leasehold config install --help"' >&2; exit 1;; *' --'*) exit 1;; esac`
 )

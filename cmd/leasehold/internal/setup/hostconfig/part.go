@@ -24,7 +24,7 @@ func (i *installer) installPart(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case i.only == bundle.OnlyRevocations && status != nil && (status.Reloaded.IsZero() || slices.Contains(status.PendingKeys, "revocation-file")):
+	case i.only == bundle.OnlyRevocations && status != nil && slices.Contains(status.PendingKeys, "revocation-file"):
 		return fmt.Errorf("%s still accepts the revoked certificates until it restarts", i.next.Node)
 	case len(names) == 0:
 		i.say("no new %s", i.only)

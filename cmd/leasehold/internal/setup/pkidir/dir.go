@@ -77,7 +77,7 @@ func (d *Dir) requireSource() error {
 	return nil
 }
 
-// recallKubeadm returns kubeadm's directory as for the first nodes, unless the flag is given. The site does not note the default, so that v0.3.1 can read it.
+// recallKubeadm returns kubeadm's directory as for the first nodes, unless the flag is given. cluster.yaml omits the default.
 func (d *Dir) recallKubeadm(given string) string {
 	dir := cmp.Or(given, d.cluster.Kubeadm)
 	if dir == "" && slices.ContainsFunc(d.cluster.Nodes, d.hasEtcdPort) {

@@ -3,12 +3,10 @@ package pkidir
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net"
 	"os"
 	"os/exec"
@@ -73,9 +71,6 @@ func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, std
 		if err := d.checkOptions(); err != nil {
 			return err
 		}
-		if d.onlyCertificates = d.Only != ""; d.git() != nil && d.git().Dirty && d.Only == "" && !d.DryRun {
-			d.note("warning: %s has uncommitted changes; commit and push them, or the hosts will reject later changes from other checkouts", d.Place.Dir)
-		}
 		if len(files) == 0 {
 			for _, node := range d.cluster.Nodes {
 				kind := updateBundle
@@ -84,6 +79,14 @@ func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, std
 				}
 				files = append(files, node.fileName(kind))
 			}
+		}
+		if d.renewsUnadopted(files) {
+			d.Only = bundle.OnlyCertificates
+			run.Only = d.Only
+		}
+		d.onlyCertificates = d.Only != ""
+		if d.git() != nil && d.git().Dirty && d.Only == "" && !d.DryRun {
+			d.note("warning: %s has uncommitted changes; commit and push them, or the hosts will reject later changes from other checkouts", d.Place.Dir)
 		}
 		if err := d.bundles().refresh(files); err != nil {
 			return err
@@ -133,6 +136,13 @@ func (d *Delivery) Run(ctx context.Context, files []string, stdin io.Reader, std
 	return err
 }
 
+// renewsUnadopted reports whether a delivery is only a renewal from a directory that lacks the hosts' settings. Its bundles have the
+// default settings, which must not replace those of the hosts.
+func (d *Delivery) renewsUnadopted(files []string) bool {
+	isOther := func(file string) bool { return !strings.HasSuffix(file, renewedBundle) }
+	return !d.adopted() && len(d.Add) == 0 && d.Remove == "" && !slices.ContainsFunc(files, isOther)
+}
+
 // removeAll deletes bundles, which contain keys, and scripts. Some may not exist.
 func removeAll(files []string) {
 	for _, file := range files {
@@ -176,26 +186,16 @@ func (d *Delivery) host(file string) (*deliver.Host, error) {
 		return nil, err
 	}
 	h := &deliver.Host{ID: node.ID, Bundle: file, Sudo: !d.cluster.NoPackage, New: slices.Contains(d.Add, node.ID)}
-	h.Differs = fileset.Exists(d.source(node.ID))
 	if !d.cluster.local(node) {
 		h.Login, h.Home = node.login(node.API.host), node.home()
 	}
 	if kind == renewedBundle && d.hasEtcdPort(node) {
 		h.After = renewEtcdClient
 	}
-	if kind == renewedBundle && !d.adopted() { // it replaces only certificates, and the host may run v0.4.0
-		if h.Instead = "tar -xf"; h.Sudo {
-			h.Instead = "sudo tar -C /etc -xf"
+	if kind != renewedBundle || d.Only == "" { // certificates do not depend on the settings
+		if err := d.requireSource(); err != nil {
+			return nil, err
 		}
-		h.Proof = "sha256sum"
-		for _, name := range []string{"server.crt", "server.key", "peer.crt", "peer.key"} {
-			data, _ := d.Out.Read(d.kept(node, name)) // the bundle has it
-			h.Proof, h.Proves = h.Proof+" "+d.cluster.home(node).Resolve(name), append(h.Proves, fmt.Sprintf("%x", sha256.Sum256(data)))
-		}
-		return h, nil
-	}
-	if err := d.requireSource(); err != nil {
-		return nil, err
 	}
 	data, _ := d.Out.Read(file) // it was just added
 	b, err := bundle.Decode(data)
@@ -203,8 +203,6 @@ func (d *Delivery) host(file string) (*deliver.Host, error) {
 		return nil, err
 	}
 	h.Created, h.Digest = b.Created, b.Digest(b.Content, d.Only)
-	h.Proof = "cat " + b.Home.Resolve(bundle.ManifestFile) // an installation writes it last
-	h.Proves = slices.AppendSeq([]string{b.Created.Format(time.RFC3339Nano)}, maps.Values(b.Files))
 	if d.Only == "" && d.invalid == nil && d.Validate != nil {
 		_, d.invalid = b.Check(d.Validate)
 	}

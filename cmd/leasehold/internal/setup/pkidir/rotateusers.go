@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -136,8 +135,7 @@ func (d *Dir) adminConfig(by *ca.Authority) (*kubeconfig.Config, error) {
 	return kubeconfig.Load("")
 }
 
-// askUsers passes the response of each node to use. by is for adminConfig. It only warns if there is no kubeconfig, or a node is too old
-// to tell.
+// askUsers passes the response of each node to use. by is for adminConfig. It only warns if there is no kubeconfig.
 func askUsers(ctx context.Context, d *Dir, by *ca.Authority, issuer string, use func(admin.UserList)) error {
 	config, err := d.adminConfig(by)
 	if errors.Is(err, kubeconfig.ErrNone) {
@@ -153,10 +151,6 @@ func askUsers(ctx context.Context, d *Dir, by *ca.Authority, issuer string, use 
 	for _, node := range d.cluster.Nodes {
 		at.Name, at.URL = node.ID, node.URL()
 		list, failed := admin.AskUsers(ctx, at, issuer)
-		if answer, ok := errors.AsType[*admin.AnswerError](failed); ok && answer.Code == http.StatusNotFound {
-			d.note("warning: skipped querying %s for its users and revocations, because its version of leasehold is too old", node.ID)
-			continue
-		}
 		if err = errors.Join(err, failed); list.Incomplete {
 			d.note("warning: node %s has too many users to list, so this check may miss users who still have a certificate from the old CA", node.ID)
 		}
