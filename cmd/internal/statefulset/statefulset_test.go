@@ -46,7 +46,7 @@ func TestNoClusterFormsOnAVolumeWhoseRestoreHasFailed(t *testing.T) {
 	assert.ErrorContains(t, prepare(), "its restore has failed", "the earlier restore is not what was asked for")
 }
 
-// During a rollback, a Pod can see the kubeconfig of v0.4.0, whose only context is not a single replica's.
+// A kubeconfig whose only context is the Service must not pass for that of a single replica.
 func TestNoClusterFormsUnlessTheKubeconfigListsThePod(t *testing.T) {
 	p := Pod{ID: "n0", URL: "https://n0.invalid", Dir: t.TempDir(), Kubeconfig: filepath.Join(t.TempDir(), "kubeconfig"), Logger: hclog.NewNullLogger()}
 	prepare := func(server string) (bool, error) {

@@ -771,6 +771,8 @@ tests:
     input_series:
       - {series: 'leasehold_certificate_days_left{job="leasehold", cluster="a", instance="a1", certificate="peer"}', values: '31x4 29x62 31x3'}
       - {series: 'leasehold_certificate_days_left{job="leasehold", cluster="a", instance="a2", certificate="peer"}', values: '31x70'}
+      - {series: 'leasehold_certificate_warning_days{job="leasehold", cluster="a", instance="a1", certificate="peer"}', values: '30x70'}
+      - {series: 'leasehold_certificate_warning_days{job="leasehold", cluster="a", instance="a2", certificate="peer"}', values: '30x70'}
     promql_expr_test:
       - expr: &CertificateExpiring sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdCertificateExpiring"})
         eval_time: 64m
@@ -787,6 +789,8 @@ tests:
     input_series:
       - {series: 'leasehold_certificate_days_left{job="leasehold", cluster="a", instance="a1", certificate="peer"}', values: '8x4 6x7 8x3'}
       - {series: 'leasehold_certificate_days_left{job="leasehold", cluster="a", instance="a2", certificate="peer"}', values: '8x15'}
+      - {series: 'leasehold_certificate_warning_days{job="leasehold", cluster="a", instance="a1", certificate="peer"}', values: '30x15'}
+      - {series: 'leasehold_certificate_warning_days{job="leasehold", cluster="a", instance="a2", certificate="peer"}', values: '30x15'}
     promql_expr_test:
       - expr: &CertificateAboutToExpire sum without (alertname, alertstate, severity, job) (ALERTS{alertstate="firing", alertname="LeaseholdCertificateAboutToExpire"})
         eval_time: 9m

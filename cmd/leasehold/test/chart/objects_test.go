@@ -198,7 +198,7 @@ func TestARolloutDoesNotPauseWhileTheBudgetAllowsAnEviction(t *testing.T) {
 }
 
 func TestOnlyFalseDisablesTheQuorumCheck(t *testing.T) {
-	assert.Len(t, podsOf(t, hooks(render(t, "quorumCheck: null")), "Job"), 1, "as with --reuse-values from an older chart")
+	assert.Len(t, podsOf(t, hooks(render(t, "quorumCheck: null")), "Job"), 1, "as with --reuse-values, if the stored values lack it")
 	assert.Empty(t, podsOf(t, hooks(render(t, "quorumCheck: false")), "Job"))
 }
 

@@ -4,7 +4,7 @@
 {{- $i := last . -}}
 {{- $name := include "leasehold.name" $top -}}
 id: {{ $name }}-{{ $i }}
-{{- /* For `leasehold recover --config`. Only keys that v0.4.0 knows: its Pods read this file during an upgrade. */}}
+{{- /* For `leasehold recover --config`. */}}
 {{- pick (include "leasehold.flags" $top | replace "$(LEASEHOLD_ID)" (printf "%s-%d" $name $i) | fromYaml) "peer-cert-file" "peer-key-file" "peer-ca-file" "initial-cluster" | toYaml | nindent 0 }}
 {{- if or $i (not $top.Values.bootstrap) }}
 join:

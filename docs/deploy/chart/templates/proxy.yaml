@@ -2,7 +2,7 @@
 {{- if and (.Values.proxy).enabled (not .Values.restore.enabled) }}
 {{- $name := include "leasehold.name" . }}
 {{- $selector := include "leasehold.proxySelector" . | fromYaml }}
-{{- /* `helm upgrade --reuse-values` from an older chart lacks the defaults. */}}
+{{- /* A release's stored values may lack these defaults: `helm upgrade --reuse-values` keeps those of the chart that installed it. */}}
 {{- $values := omit .Values "nodeSelector" "tolerations" "resources" }}
 {{- range $key, $default := dict "nodeSelector" (dict "kubernetes.io/os" "linux") "tolerations" (list (dict "operator" "Exists")) "resources" dict }}
 {{- $_ := set $values $key (dig $key $default $.Values.proxy) }}

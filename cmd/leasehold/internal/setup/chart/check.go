@@ -38,8 +38,7 @@ const (
 type check struct {
 	change
 	namespace, selector, domain, caDir string
-	runningDir                         string    // "" under an older chart, which grants no access to Jobs
-	ownPod, image                      string    // "" if unknown
+	runningDir, ownPod, image          string    // "" if unknown
 	created                            time.Time // of the own Pod
 	rerun                              []string
 	wait                               time.Duration
@@ -115,7 +114,7 @@ func (c *check) run(ctx context.Context, out io.Writer) error {
 		}
 		c.image, c.created = imageIn(own.Spec), own.CreationTimestamp.Time
 	}
-	if c.runningDir != "" && c.replicas > 0 {
+	if c.replicas > 0 {
 		if err := c.awaitRestore(ctx, limit); err != nil {
 			return err
 		}

@@ -30,7 +30,7 @@ type change struct {
 
 // release is what runs now.
 type release struct {
-	template string                 // checksum of the StatefulSet's Pod template, "" up to v0.4.0
+	template string                 // checksum of the StatefulSet's Pod template
 	replicas int                    // of the StatefulSet
 	pods     map[string]pod         // by name
 	quiet    time.Duration          // how long pods has been seen unchanged
