@@ -25,7 +25,7 @@ type Election struct {
 	// Duration is how long other candidates wait after the leader's last renewal before they take over. It must be a whole number of
 	// seconds from 10 s to 24 h, and defaults to 25 s. A leader that cannot renew the Lease for three fifths of Duration cancels its work.
 	//
-	// Candidates that use client-go 0.26 or leaselock v0.5.0 use their own duration instead of the leader's, so upgrade them before raising Duration.
+	// Candidates that use client-go 0.26 use their own duration instead of the leader's, so upgrade them before raising Duration.
 	Duration time.Duration
 
 	// Wait limits how long Lead waits for a live holder; it does not limit the work. Zero means no limit, and time.Nanosecond means try only once.

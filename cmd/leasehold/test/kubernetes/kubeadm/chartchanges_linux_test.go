@@ -238,25 +238,22 @@ func (c *chartTest) renderedRestore(t *testing.T) {
 	assert.True(t, c.hasMarker(t))
 }
 
-// formerRelease upgrades the chart and the image of each former release, which has no values file, and rolls back.
+// formerRelease upgrades the chart and the image of the former release, installed without a values file, and rolls back.
 func (c *chartTest) formerRelease(t *testing.T) {
 	export := capture(t, readPage(t, "operations/helm.md").section("Upgrade").Text, "`(helm get values [^`]*)`")
-	for _, former := range formerReleases {
-		t.Run(former.name, func(t *testing.T) {
-			c.resetNamespace(t, "leasehold")
-			c.succeeds(t, fmt.Sprintf("helm install leasehold ./%[1]s --wait --set proxy.enabled=true,image.repository=%[2]s,image.tag=%[1]s", former.name, chartRepository))
-			c.startAdminElectors(t).keepsLeases(t, func() {
-				c.succeeds(t, export)
-				c.setValues(t, "{image: {tag: "+version.Number+"}, priorityClassName: system-cluster-critical}")
-				c.follow(t, "Upgrade")
-				assert.Empty(t, c.succeeds(t, "kubectl get statefulset leasehold -o jsonpath={.spec.minReadySeconds}"))
-				c.follow(t, "Replace one volume")
-				c.awaitVoters(t, 3)
-				c.succeeds(t, "helm rollback leasehold --wait")
-				c.awaitHealthy(t, 3)
-			})
-		})
-	}
+	c.resetNamespace(t, "leasehold")
+	c.succeeds(t, fmt.Sprintf("helm install leasehold ./%[1]s --wait --set proxy.enabled=true,image.repository=%[2]s,image.tag=%[1]s",
+		formerName, chartRepository))
+	c.startAdminElectors(t).keepsLeases(t, func() {
+		c.succeeds(t, export)
+		c.setValues(t, "{image: {tag: "+version.Number+"}, priorityClassName: system-cluster-critical}")
+		c.follow(t, "Upgrade")
+		assert.Empty(t, c.succeeds(t, "kubectl get statefulset leasehold -o jsonpath={.spec.minReadySeconds}"))
+		c.follow(t, "Replace one volume")
+		c.awaitVoters(t, 3)
+		c.succeeds(t, "helm rollback leasehold --wait")
+		c.awaitHealthy(t, 3)
+	})
 }
 
 // revoke revokes a copy of the administrator's certificate while another user holds Leases, and then rolls back.
