@@ -9,7 +9,7 @@ import (
 )
 
 // backupIDKey is the key of a hidden object in the replicated state. That object's UID is the cluster's ID for backups (see ClusterID).
-// It is created on first use. Older versions can read it like any other object, so creating it does not require a higher feature level.
+// It is created on first use. It is stored like any other object, so it needs no higher feature level.
 var backupIDKey = fsm.Key{Resource: "cluster", Name: "id"}
 
 // ClusterID is the backup ID: the random ID that appears in the names of a cluster's scheduled backups. It is the same on all nodes, and changes only

@@ -118,7 +118,7 @@ func (p *peers) filterRPC(call raft.WithRPCHeader, currentTerm func() uint64) er
 		}
 	case *raft.InstallSnapshotRequest:
 		// Only the sender knows whether its snapshot includes this node's committed entries, so probe it. The probe disconnects the sender if the logs
-		// conflict. Versions up to v0.3.1, for which the field Process is empty, cannot compare logs, so they are not probed.
+		// conflict. A sender whose process is not known yet is not probed.
 		if sender := p.LastContact(from); committedLog.End.Index > 0 && sender.Process != "" {
 			ctx, cancel := context.WithTimeout(n.ctx, TimingOf(n.config.ElectionTimeout).Call) // the sender's RPC waits for this probe, so keep it short
 			n.prober.probe(ctx, from, sender.Incarnation, n.addresses.resolve(from))

@@ -58,8 +58,7 @@ type identity struct {
 
 	InitialDataDirIDs map[string]string `json:"forming,omitempty"` // if the responder bootstrapped the cluster, the initial members' data directory IDs by node ID
 
-	Level     uint64            `json:"level,omitempty"` // the highest feature level that the responder supports; 0 means fsm.LevelFirst
-	Version   string            `json:"version,omitempty"`
+	Level     uint64            `json:"level,omitempty"`     // the highest feature level that the responder supports; a leader of v0.7.0 requires it
 	Initial   []string          `json:"initial,omitempty"`   // the sorted IDs in the responder's Config.Initial; nil if the responder has Config.Join set
 	Addresses map[string]string `json:"addresses,omitempty"` // the members' peer addresses, as far as the responder knows them
 }
@@ -157,7 +156,6 @@ func (n *Node) identity(callerID string) identity {
 		Restoring:         n.lifecycle.load().phase == restoring,
 		CallerDataDirID:   known,
 		Level:             fsm.LevelNewest,
-		Version:           n.config.Version,
 		Initial:           n.idsToBootstrap(),
 		Addresses:         n.addresses.known(),
 	}

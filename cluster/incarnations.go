@@ -13,7 +13,7 @@ import (
 // So Raft's configuration identifies each member by both IDs: its Raft address has the form ID/INCARNATION. Recording the incarnation only in the
 // state machine would be too late, because Raft acts on a configuration before it is applied.
 //
-// v0.3.0 and earlier write only the node ID as the Raft address, and never read it.
+// In the data of v0.3.0 and earlier, the Raft address is only the node ID.
 
 func raftAddress(id, dataDirID string) raft.ServerAddress {
 	if dataDirID == "" {

@@ -82,7 +82,7 @@ func (p *prober) contactMember(ctx context.Context, id string) {
 		n.addresses.setReported(id, peerInfo.Addresses)
 	}
 	wg.Wait()
-	if err == nil && n.peers.LastContact(id).Incarnation == "" { // v0.1.0 does not support probes, so record the contact from the identity RPC
+	if err == nil && n.peers.LastContact(id).Incarnation == "" { // no probe has reached the member, so record the contact from the identity RPC
 		n.peers.Meet(id, trust.Contact{Incarnation: peerInfo.Incarnation})
 	}
 }

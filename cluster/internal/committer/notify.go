@@ -89,7 +89,7 @@ func (s *notifier) hurry(id raft.ServerID) {
 	})
 }
 
-// notice returns what a call would now tell a follower. It does not count as told: older versions ignore it.
+// notice returns what a call would now tell a follower. It does not count as told, because the follower may never get it.
 func (s *notifier) notice(id raft.ServerID) raftnet.Notice {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -3,7 +3,7 @@ package peerport
 import "strings"
 
 // Introduction is what a caller says about itself and about the node that it calls. A certificate proves a node's ID, but neither its
-// cluster nor its data directory. Fields are empty if the caller does not know them, or runs a version that does not send them.
+// cluster nor its data directory. Fields are empty if the caller does not know them.
 type Introduction struct {
 	Cluster     string // the caller's cluster ID
 	Incarnation string // of the caller's data directory
@@ -14,8 +14,8 @@ type Introduction struct {
 
 // Raft's connections have no hello, so their introduction travels in the names of two ALPN protocols that no node speaks.
 const (
-	markCaller      = "leasehold-caller/"      // followed by CLUSTER/INCARNATION/PROCESS; ignored up to v0.3.1
-	markDirectories = "leasehold-directories/" // followed by INCARNATION/EXPECTS, or -/EXPECTS if strict; ignored by v0.1.0
+	markCaller      = "leasehold-caller/"      // followed by CLUSTER/INCARNATION/PROCESS
+	markDirectories = "leasehold-directories/" // followed by INCARNATION/EXPECTS, or -/EXPECTS if strict
 )
 
 func (i Introduction) marks() []string {

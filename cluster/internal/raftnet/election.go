@@ -17,7 +17,7 @@ var (
 	errLogChanged = errors.New("not requesting votes, because this node's log has changed since its pre-vote")
 )
 
-// busyTerm is the term of a pre-vote request that only says "I am storing a term or a vote". Older versions reject it as stale.
+// busyTerm is the term of a pre-vote request that only says "I am storing a term or a vote".
 const busyTerm = 0
 
 // election keeps the time that disks take out of the election timeout.

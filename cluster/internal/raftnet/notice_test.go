@@ -42,7 +42,7 @@ func TestANoticeNamesOnlyWhatTheFollowerHoldsAndArrivesAsAnEmptyAppend(t *testin
 		assert.Equal(t, Notice{3, 5, 1}, transport.Notice("b", 3, 5, 1))
 		assert.Zero(t, transport.Notice("b", 4, 5, 1), "the follower's log is known only in the term that learned of it")
 
-		transport.Heed("c", nil) // an older leader sends none
+		transport.Heed("c", nil) // a response without a notice
 		transport.Heed("c", Notice{3, 7, 2}.Append(nil))
 		want := &raft.AppendEntriesRequest{RPCHeader: headerOf("c"), Term: 3, PrevLogEntry: 7, PrevLogTerm: 2, LeaderCommitIndex: 7}
 		assert.Equal(t, want, <-transport.notices)

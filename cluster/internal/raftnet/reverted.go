@@ -46,7 +46,7 @@ type reverts struct {
 }
 
 // summary describes the leader's log in each append and heartbeat. Between two transports it takes the place of the field Leader,
-// which repeats the address in the header. Versions up to v0.4.0 ignore that field.
+// which repeats the address in the header.
 type summary struct {
 	last    uint64          // index; 0 if the request has no summary
 	entries []lineage.Point // that the request relies on, but does not contain

@@ -39,9 +39,9 @@ type Record struct {
 type Contact struct {
 	Incarnation, Process string
 	Committed            lineage.Point
-	LogEnd               lineage.Point // zero from versions up to v0.4.0
-	At                   time.Time     // zero unless it has responded to a probe
-	since                time.Time     // when it first reported Committed
+	LogEnd               lineage.Point
+	At                   time.Time // zero unless it has responded to a probe
+	since                time.Time // when it first reported Committed
 }
 
 // NewPeers continues from a stored record. lasts is how long the node acts on something that a peer has said and not repeated.

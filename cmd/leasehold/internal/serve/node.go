@@ -14,7 +14,6 @@ import (
 	"github.com/leasehold/leasehold/cmd/internal/certfile"
 	"github.com/leasehold/leasehold/cmd/internal/dial"
 	"github.com/leasehold/leasehold/cmd/internal/process"
-	"github.com/leasehold/leasehold/cmd/internal/version"
 	"github.com/leasehold/leasehold/httpapi/audit"
 )
 
@@ -53,7 +52,6 @@ func newNodeConfig(config Config, peers net.Listener, keeper *certfile.Keeper, e
 
 			JoinAsNonvoter: config.JoinAsNonvoter,
 
-			Version:      version.Number,
 			Dir:          config.DataDir,
 			HistoryAge:   config.HistoryAge,
 			HistoryBytes: int(config.HistoryBytes),
