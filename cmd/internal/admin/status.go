@@ -37,7 +37,7 @@ var (
 	errWaits   = errors.New("responded with 503")
 )
 
-// NodeStatus is what a node answers at StatusPath. Earlier versions send none of the fields from Time on.
+// NodeStatus is what a node answers at StatusPath.
 type NodeStatus struct {
 	cluster.Status
 	URL     string `json:"url"`
@@ -48,7 +48,7 @@ type NodeStatus struct {
 	Unusable     []UnusableFile `json:"unusableFiles,omitempty"`
 	Certificates []Certificate  `json:"certificates,omitempty"`
 	Overlaps     []Overlap      `json:"overlaps,omitempty"`
-	// ElectionTimeout is the node's --election-timeout. Versions up to v0.5.0 do not report it.
+	// ElectionTimeout is the node's --election-timeout.
 	ElectionTimeout time.Duration `json:"electionTimeout,omitempty"`
 	// ConfigFile is the node's --config, which may be relative to its working directory.
 	ConfigFile printable.Raw `json:"configFile,omitempty"`
@@ -76,8 +76,6 @@ type NodeStatus struct {
 	PendingKeys []string `json:"pendingKeys,omitempty"`
 	// Differences are the shared settings in which the members differ, as far as they respond to this node.
 	Differences []Difference `json:"differences,omitempty"`
-	// Differs maps a flag to the members whose files for it differ from this node's.
-	Differs map[string][]string `json:"differs,omitempty"`
 	// Clocks maps a member to the least number of seconds by which its clock is ahead of this node's, negative if it is behind.
 	// Members whose clock may agree are absent.
 	Clocks map[string]float64 `json:"clocks,omitempty"`

@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/internal/kubeconfig"
 )
 
-// UsersPath answers with UserList. The parameter "issuer" is the subject of a CA, as pkix.Name prints it. v0.5.0 responds with 404.
+// UsersPath answers with UserList. The parameter "issuer" is the subject of a CA, as pkix.Name prints it.
 const UsersPath = "/leasehold/v1/users"
 
 // UserList has the users who have used a certificate of one CA at a node, in the last eight days and since it started.

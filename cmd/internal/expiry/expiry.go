@@ -9,7 +9,6 @@ import (
 const day = 24 * time.Hour
 
 // Notice returns how long before its expiry the warnings about a certificate begin: 30 days or a quarter of its lifetime, whichever is less.
-// A zero notBefore, as from v0.4.0, gives 30 days.
 func Notice(notBefore, notAfter time.Time) time.Duration {
 	return min(30*day, max(0, notAfter.Sub(notBefore)/4))
 }

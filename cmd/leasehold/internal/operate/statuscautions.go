@@ -23,8 +23,7 @@ type caution struct {
 
 const clockMayDiffer = 1.0 // seconds
 
-// cautions returns the problems that the nodes report, and the expiry of the user's own certificate. Nodes of older versions report
-// none.
+// cautions returns the problems that the nodes report, and the expiry of the user's own certificate.
 func cautions(nodes []admin.Node, now time.Time) []caution {
 	all := slices.Concat(rejectionCautions(nodes), connectionCautions(nodes),
 		moveCautions(nodes), bootstrapCautions(nodes), issuerCautions(nodes), reviewCautions(nodes), quotaCautions(nodes))
@@ -85,8 +84,7 @@ func rejectedCertificates(nodes []admin.Node, now time.Time) (all []caution) {
 	for _, n := range nodes {
 		for _, p := range n.CertificateProblems {
 			passes := func(other admin.Node) bool {
-				return other.Version == n.Version && // an older version reports no problems
-					slices.ContainsFunc(other.Certificates, func(c admin.Certificate) bool { return c.Name == p.Name && c.Expires.After(now) }) &&
+				return slices.ContainsFunc(other.Certificates, func(c admin.Certificate) bool { return c.Name == p.Name && c.Expires.After(now) }) &&
 					!slices.ContainsFunc(other.CertificateProblems, func(q admin.CertificateProblem) bool { return q.Name == p.Name })
 			}
 			if p.Likely || slices.ContainsFunc(nodes, passes) {

@@ -40,8 +40,7 @@ func TestTheStatusTellsWhatWillGoWrong(t *testing.T) {
 		{func(nodes []admin.Node) { nodes[0].ReviewFailure, nodes[2].ReviewFailure = "refused", "Unauthorized" },
 			"authorization reviews fail on n1, n3", "Unauthorized"},
 		{func(nodes []admin.Node) {
-			nodes[0].Differs = map[string][]string{"token-auth-file": {"n3"}}
-			nodes[2].Differs = map[string][]string{"token-auth-file": {"n1", "n2"}}
+			nodes[0].Differences = []admin.Difference{{Flag: "token-auth-file", Files: true, Access: true, Groups: [][]string{{"n1", "n2"}, {"n3"}}}}
 		}, "n3 has different files for --token-auth-file than n1, n2", "copy the same files"},
 		{func(nodes []admin.Node) {
 			nodes[0].Overlaps = []admin.Overlap{{Flags: [2]string{"client-ca-file", "peer-ca-file"}, Reason: "both hold the root"}}
@@ -74,10 +73,6 @@ func TestAnUncertainCertificateProblemCountsOnlyIfAnotherNodeLacksIt(t *testing.
 	assert.Equal(t, want, cautions([]admin.Node{node("n1", likely)}, now))
 	assert.Equal(t, want, cautions([]admin.Node{node("n1", uncertain), node("n2")}, now))
 	assert.Empty(t, cautions([]admin.Node{node("n1", uncertain), node("n2", uncertain)}, now))
-
-	older := node("n2")
-	older.Version = "v0.3.1"
-	assert.Empty(t, cautions([]admin.Node{node("n1", uncertain), older, {Error: "no response"}}, now))
 }
 
 func TestShortLivedCertificatesAreReportedInTheirLastQuarter(t *testing.T) {

@@ -30,11 +30,6 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 		return "", "The cluster may be serving: a majority of the voters could not be queried, so their state is unknown. Run `leasehold status --data-dir DIR` on their hosts.\nIf those hosts are lost, run that command on a surviving host to see which node to recover from."
 	}
 	advice = "First try to bring back a majority of the voters with their data. That way, no writes are lost.\n"
-	older := slices.DeleteFunc(slices.Clone(survivors), func(n admin.Node) bool { return n.LogEnd.Index > 0 })
-	if len(older) > 0 {
-		advice += fmt.Sprintf("If that is impossible, upgrade and restart %s, and run this command again to see which node to recover from.\n", joinIDs(older))
-		return "", advice + "Older versions do not report their last log entry. Do not choose the node by the APPLIED column, which can decrease when a node restarts."
-	}
 	advice += fmt.Sprintf("If that is impossible, recover from %s, which has the newest log of the nodes that responded (term %d, index %d).\n",
 		newest.ID, newest.LogEnd.Term, newest.LogEnd.Index)
 	unheard, silent := unheardMembers(newest.Members, survivors), unheardMembers(newest.Members, answered(nodes))

@@ -56,7 +56,6 @@ func TestStatusNamesTheNodeToRecoverFrom(t *testing.T) {
 		"it has the newest log":    {func(n []admin.Node) { n[3].Reverted = true }, "n4", "add --force"},
 		"it has an equal log":      {func(n []admin.Node) { n[3].Reverted, n[3].LogEnd = true, n[4].LogEnd }, "n5", ""},
 		"a node is ready":          {func(n []admin.Node) { n[4].Ready = true }, "", ""},
-		"older version":            {func(n []admin.Node) { n[3].LogEnd, n[3].Cluster = n[0].LogEnd, "" }, "", "upgrade and restart n4,"},
 		"log conflict":             {func(n []admin.Node) { n[4].Conflicts = []string{"n1"} }, "", "After a revert to a disk image"},
 		"two clusters":             {func(n []admin.Node) { n[4].Cluster = "new" }, "", ""},
 		"replaced, as n5 knows":    {func(n []admin.Node) { n[4].ReplacedBy = "new" }, "", "(?s)^REPLACED: n4, n5 in cluster old.*--force on n4,"},
@@ -95,14 +94,8 @@ func TestStatusFailsOnTwoClustersOrALogConflict(t *testing.T) {
 		`(?s)^DIFFERENT CLUSTERS: .*; another cluster is still serving at the addresses of former members: h1:7543, h2:7543\n.*Clients lose the writes`: func(n []admin.Node) {
 			n[0].FormerServing, n[2].FormerServing = []string{"h2:7543"}, []string{"h1:7543", "h2:7543"}
 		},
-		`^DIFFERENT CLUSTERS: n1 and n3 are both leaders`: func(n []admin.Node) {
-			n[0].Cluster, n[1].Cluster, n[2].Members = "", "", n[2].Members[2:]
-		},
 		`^LOG CONFLICT: n1 conflicts with n3\n`: func(n []admin.Node) { n[0].Conflicts, n[2] = []string{"n3"}, unreachableNode("n3") },
 		`^LOG CONFLICT: n2 conflicts with n1\n`: func(n []admin.Node) { n[1].Conflicts, n[1].Members[1].Voter = []string{"n1"}, false },
-		`^LOG CONFLICT: n2 conflicts with n1, n3\n`: func(n []admin.Node) {
-			n[1].Ready, n[1].NotReady = false, "the committed log conflicts with that of n1, n3: a member was started from an older copy"
-		},
 	} {
 		nodes := readyNodes("n1", "n2", "n3")
 		nodes[0].Role, nodes[2].Role = "leader", "leader"

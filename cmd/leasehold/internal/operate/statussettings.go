@@ -66,35 +66,12 @@ func differences(nodes []admin.Node) []admin.Difference {
 			}
 		}
 	}
-	all := pairwiseDifferences(nodes)
-	maps.Copy(all, byFlag)
 	for _, n := range nodes {
 		for _, key := range n.PendingKeys {
-			delete(all, key)
+			delete(byFlag, key)
 		}
 	}
-	return slices.SortedFunc(maps.Values(all), func(a, b admin.Difference) int { return strings.Compare(a.Flag, b.Flag) })
-}
-
-// pairwiseDifferences derives differences, by flag, from what v0.4.0 reports: the members that differ from the node itself.
-func pairwiseDifferences(nodes []admin.Node) map[string]admin.Difference {
-	files := make(map[string]pairing)
-	for _, n := range nodes {
-		for flag, others := range n.Differs {
-			if files[flag] == nil {
-				files[flag] = make(pairing)
-			}
-			for _, other := range others {
-				files[flag].add(n.ID, other)
-			}
-		}
-	}
-	all := make(map[string]admin.Difference)
-	for flag, pairs := range files {
-		odd, others := pairs.odd()
-		all[flag] = admin.Difference{Flag: flag, Files: true, Access: true, Groups: [][]string{others, {odd}}}
-	}
-	return all
+	return slices.SortedFunc(maps.Values(byFlag), func(a, b admin.Difference) int { return strings.Compare(a.Flag, b.Flag) })
 }
 
 // subject returns a list of nodes with the matching form of a verb.

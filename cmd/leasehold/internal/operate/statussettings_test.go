@@ -26,7 +26,7 @@ func TestStatusNamesTheMinorityAndTheNodesToRestart(t *testing.T) {
 
 func TestWaitGivesADifferenceTimeToDisappearButDoesNotFail(t *testing.T) {
 	same, different := readyNodes("n1", "n2", "n3"), readyNodes("n1", "n2", "n3")
-	different[2].Differs = map[string][]string{"rbac-path": {"n1", "n2"}}
+	different[2].Differences = []admin.Difference{{Flag: "rbac-path", Files: true, Groups: [][]string{{"n1", "n2"}, {"n3"}}}}
 	for _, later := range [][]admin.Node{same, different} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()

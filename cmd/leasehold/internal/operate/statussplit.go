@@ -29,9 +29,6 @@ func split(nodes []admin.Node) (sentence, remedy string) {
 	case len(replaced) > 0:
 		return "REPLACED: " + describeClusters(nodes) + "; a recovery or restore created a new cluster, but no node of the new cluster reported its status", remedy
 	}
-	if a, b := unrelatedLeaders(nodes); a != "" {
-		return fmt.Sprintf("DIFFERENT CLUSTERS: %s and %s are both leaders, with different member lists", a, b), splitBrain
-	}
 	if reports := logConflicts(nodes); len(reports) > 0 {
 		return "LOG CONFLICT: " + strings.Join(reports, "; "),
 			"A node was started from an older copy of its data directory, so acknowledged writes may be missing from any of the conflicting logs.\n" +
@@ -50,7 +47,7 @@ func formerServing(nodes []admin.Node) string {
 	return strings.Join(slices.Compact(all), ", ")
 }
 
-// clusterIDs returns the distinct cluster IDs in the order of the nodes. Versions up to v0.4.0 report none.
+// clusterIDs returns the distinct cluster IDs in the order of the nodes.
 func clusterIDs(nodes []admin.Node) (ids []string) {
 	for _, n := range nodes {
 		if n.Cluster != "" && !slices.Contains(ids, n.Cluster) {
@@ -111,27 +108,10 @@ func rejoinAdvice(replaced []admin.Node) string {
 	return advice + fmt.Sprintf("\nThis discards the writes that exist only in the old cluster, such as those made after the backup or the recovery.\nTo keep the old cluster's writes instead, stop the new cluster's nodes, and repeat the recovery with --force on %s. That discards the writes that exist only in the new cluster.\nSee %s.", slices.MaxFunc(replaced, compareLogs).ID, abandonPage)
 }
 
-// unrelatedLeaders finds two clusters of which one reports no ID. It returns two ready leaders, of which the second does not list the
-// first as a member.
-func unrelatedLeaders(nodes []admin.Node) (first, second string) {
-	leaders := slices.DeleteFunc(slices.Clone(nodes), func(n admin.Node) bool { return n.Role != "leader" || !n.Ready })
-	for _, a := range leaders {
-		for _, b := range leaders {
-			if _, listed := memberOf(b, a.ID); !listed && a.ID != b.ID && (a.Cluster == "" || b.Cluster == "") {
-				return a.ID, b.ID
-			}
-		}
-	}
-	return "", ""
-}
-
 // logConflicts returns what each node reports about conflicting logs.
 func logConflicts(nodes []admin.Node) (reports []string) {
 	for _, n := range nodes {
 		others := strings.Join(n.Conflicts, ", ")
-		if _, rest, found := strings.Cut(n.NotReady, "the committed log conflicts with that of "); found && others == "" { // v0.4.0
-			others, _, _ = strings.Cut(rest, ":")
-		}
 		if others != "" {
 			reports = append(reports, fmt.Sprintf("%s conflicts with %s", n.ID, others))
 		}

@@ -161,7 +161,7 @@ func (c *clientCertificates) run(ctx context.Context, node *cluster.Node) {
 }
 
 // syncFromPeers asks the other members about each user whose certificate expires soon, because the user may already have presented
-// a renewed certificate to one of them. Errors are ignored: older releases do not support this query.
+// a renewed certificate to one of them. A member that does not respond is left out.
 func (c *clientCertificates) syncFromPeers(ctx context.Context, askMembers func(context.Context, string) map[string]cluster.Answer) {
 	var names []string
 	for _, listed := range c.expiring(time.Now()) {

@@ -126,11 +126,18 @@ func (m *settingsMonitor) differences() []admin.Difference {
 	return m.different
 }
 
-// fileAndClockDifferences returns, by flag, the members whose files differ from this node's, and m.clocks, which callers must not modify.
-func (m *settingsMonitor) fileAndClockDifferences() (differs map[string][]string, clocks map[string]float64) {
+// clockDifferences returns m.clocks, which must not be changed.
+func (m *settingsMonitor) clockDifferences() map[string]float64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	differs = make(map[string][]string)
+	return m.clocks
+}
+
+// fileDifferences returns, by flag, the members whose files differ from this node's.
+func (m *settingsMonitor) fileDifferences() map[string][]string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	differs := make(map[string][]string)
 	for _, d := range m.different {
 		for _, group := range d.Groups {
 			if d.Files && !slices.Contains(group, m.id) {
@@ -139,7 +146,7 @@ func (m *settingsMonitor) fileAndClockDifferences() (differs map[string][]string
 		}
 		slices.Sort(differs[d.Flag])
 	}
-	return differs, m.clocks
+	return differs
 }
 
 var (
@@ -155,7 +162,7 @@ func (s *statusReporter) Describe(descs chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (s *statusReporter) Collect(metrics chan<- prometheus.Metric) {
-	differs, clocks := s.peerSettings.fileAndClockDifferences()
+	differs := s.peerSettings.fileDifferences()
 	flags := s.settings().Digest
 	for flag := range differs {
 		flags[flag] = ""
@@ -164,7 +171,7 @@ func (s *statusReporter) Collect(metrics chan<- prometheus.Metric) {
 		metrics <- prometheus.MustNewConstMetric(configDiffers, prometheus.GaugeValue, float64(len(differs[flag])), flag)
 	}
 	most := 0.0
-	for _, ahead := range clocks {
+	for _, ahead := range s.peerSettings.clockDifferences() {
 		most = max(most, math.Abs(ahead))
 	}
 	metrics <- prometheus.MustNewConstMetric(clockDiffers, prometheus.GaugeValue, most)

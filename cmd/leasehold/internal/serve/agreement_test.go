@@ -26,7 +26,6 @@ func TestMembersFindOutWhatTheyDoNotHaveInCommon(t *testing.T) {
 		"n4": {Err: cluster.ErrNotTold},
 		"n5": answer(5*time.Second, 2*time.Second, map[string]string{"rbac-path": "aa"}),
 	})
-	differs, clocks := a.fileAndClockDifferences()
-	assert.Equal(t, map[string][]string{"rbac-path": {"n3"}, "token-auth-file": {"n5"}, "authentication-config": {"n3"}}, differs)
-	assert.Equal(t, map[string]float64{"n3": -4, "n5": 4}, clocks)
+	assert.Equal(t, map[string][]string{"rbac-path": {"n3"}, "token-auth-file": {"n5"}, "authentication-config": {"n3"}}, a.fileDifferences())
+	assert.Equal(t, map[string]float64{"n3": -4, "n5": 4}, a.clockDifferences())
 }

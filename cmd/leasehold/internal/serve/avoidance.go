@@ -68,11 +68,10 @@ func (m *settingsMonitor) peerMayHaveKeys(url string) bool {
 	return !m.majorityKnown || anyHasKeys(m.lastKnown, url)
 }
 
-// anyHasKeys reports whether any node has the signing keys of the JWT issuer at url. Nodes of release v0.4.0 (recognized by Values == nil)
-// do not report their keys, so such a node is assumed to have them if it uses --authentication-config.
+// anyHasKeys reports whether any node has the signing keys of the JWT issuer at url.
 func anyHasKeys(nodes map[string]nodeSettings, url string) bool {
 	for _, node := range nodes {
-		if node.IssuerKeys[url] || node.Values == nil && node.Digest["authentication-config"] != "" {
+		if node.IssuerKeys[url] {
 			return true
 		}
 	}

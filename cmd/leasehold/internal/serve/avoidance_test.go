@@ -18,9 +18,8 @@ import (
 func TestANodeIsAvoidedOnlyIfItMayRejectWhomOthersAccept(t *testing.T) {
 	rbac := func(digest string) nodeSettings { return nodeSettings{Digest: map[string]string{"rbac-path": digest}} }
 	flag := func(name, value string) nodeSettings { return nodeSettings{Values: map[string]string{name: value}} }
-	older := nodeSettings{Digest: map[string]string{"authentication-config": "a"}}
 	keys := func(has bool) nodeSettings {
-		return nodeSettings{Digest: older.Digest, Values: map[string]string{peerCAFlag: "a"}, IssuerKeys: map[string]bool{"https://a": has}}
+		return nodeSettings{Digest: map[string]string{"authentication-config": "a"}, Values: map[string]string{peerCAFlag: "a"}, IssuerKeys: map[string]bool{"https://a": has}}
 	}
 	answer := func(s nodeSettings) cluster.Answer {
 		body, err := json.Marshal(s)
@@ -32,14 +31,13 @@ func TestANodeIsAvoidedOnlyIfItMayRejectWhomOthersAccept(t *testing.T) {
 		own, n2, n3 nodeSettings
 		want        string
 	}{
-		"in the minority":      {rbac("a"), rbac("b"), rbac("b"), avoidReasonSettingsDiffer},
-		"in the majority":      {rbac("a"), rbac("a"), rbac("b"), ""},
-		"no majority":          {rbac("a"), rbac("b"), rbac("c"), ""},
-		"an access flag":       {flag("shared-ca", "a"), flag("shared-ca", "b"), flag("shared-ca", "b"), avoidReasonSettingsDiffer},
-		"another flag":         {flag("backup-dir", "a"), flag("backup-dir", "b"), flag("backup-dir", "b"), ""},
-		"another has keys":     {keys(false), keys(false), keys(true), avoidReasonKeysMissing},
-		"v0.4.0 may have keys": {keys(false), older, older, avoidReasonKeysMissing},
-		"nobody has keys":      {keys(false), keys(false), keys(false), ""},
+		"in the minority":  {rbac("a"), rbac("b"), rbac("b"), avoidReasonSettingsDiffer},
+		"in the majority":  {rbac("a"), rbac("a"), rbac("b"), ""},
+		"no majority":      {rbac("a"), rbac("b"), rbac("c"), ""},
+		"an access flag":   {flag("shared-ca", "a"), flag("shared-ca", "b"), flag("shared-ca", "b"), avoidReasonSettingsDiffer},
+		"another flag":     {flag("backup-dir", "a"), flag("backup-dir", "b"), flag("backup-dir", "b"), ""},
+		"another has keys": {keys(false), keys(false), keys(true), avoidReasonKeysMissing},
+		"nobody has keys":  {keys(false), keys(false), keys(false), ""},
 	} {
 		a := settingsMonitor{id: "n4"}
 		a.compare(c.own, silence)

@@ -16,11 +16,11 @@ import (
 // nodeSettings is what all nodes of a cluster should have in common. The keys of Digest and Values are flags.
 type nodeSettings struct {
 	Time time.Time `json:"time"`
-	// Digest describes the loaded files that control access. A missing key counts as a difference, also in v0.4.0.
+	// Digest describes the loaded files that control access. A missing key counts as a difference.
 	Digest map[string]string `json:"digest"`
-	// Values is compared only between nodes that have the key, so that a version can add keys. v0.4.0 sends none.
+	// Values is compared only between nodes that have the key, so that a version can add keys.
 	Values map[string]string `json:"values,omitempty"`
-	// IssuerKeys says for each issuer's URL whether the node has keys. v0.4.0 sends none.
+	// IssuerKeys says for each issuer's URL whether the node has keys.
 	IssuerKeys map[string]bool `json:"issuerKeys,omitempty"`
 	EtcdPort   bool            `json:"etcdPort,omitempty"`
 }

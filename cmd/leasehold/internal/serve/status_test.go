@@ -84,7 +84,6 @@ func TestReadersOfTheStatusGetNoDigests(t *testing.T) {
 	require.NoError(t, err)
 	told, err := json.Marshal(status)
 	require.NoError(t, err)
-	assert.Equal(t, []string{"n2"}, status.Differs["token-auth-file"])
 	assert.Len(t, status.Certificates, 4)
 	digests := self.settings().Digest
 	assert.Len(t, digests, 2)
