@@ -20,12 +20,14 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/kubernetes"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/leases"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/move"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/operate"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/proxy"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/serve"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/chart"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/hostconfig"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/status"
 )
 
 // Only init is sure to run on the main thread, whose parent-death signal must survive the exec.
@@ -70,10 +72,14 @@ func rootCommand() *cobra.Command {
 	checks := hostconfig.Checks{Node: serve.CheckFile, NodeOnHost: serve.CheckFileOnHost, Proxy: proxy.Command}
 	config := setup.ConfigCommand(checks.Anywhere)
 	config.AddCommand(hostconfig.InstallCommand(checks), hostconfig.ExportCommand())
+	cluster := operate.ClusterCommand()
+	cluster.AddCommand(status.Command(serve.NodeFlags))
+	snapshot := operate.SnapshotCommand()
+	snapshot.AddCommand(move.FromEtcdCommand(), move.ToEtcdCommand())
 	root.AddCommand(
 		bench.Command(),
 		chart.Command(serve.CheckFileWithEnvironment, operate.SnapshotCommand()),
-		operate.ClusterCommand(serve.NodeFlags),
+		cluster,
 		config,
 		dev.Command(),
 		setup.InitCommand(),
@@ -81,14 +87,14 @@ func rootCommand() *cobra.Command {
 		kubernetes.Command(),
 		leases.Command(),
 		lock.Command(),
-		operate.MoveCommand(),
+		move.Command(),
 		setup.Command(),
 		proxy.Command(),
 		operate.RecoverCommand(),
 		operate.RepairCommand(),
 		serve.Command(),
-		operate.SnapshotCommand(),
-		operate.StatusCommand(serve.NodeFlags),
+		snapshot,
+		status.Command(serve.NodeFlags),
 		version.Command(),
 	)
 	for _, command := range root.Commands() {

@@ -1,4 +1,4 @@
-// Package kubeflags gives every client command the same --kubeconfig and --context flags.
+// Package kubeflags gives every client command the same --kubeconfig, --context and --output flags.
 package kubeflags
 
 import (

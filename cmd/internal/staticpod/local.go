@@ -94,3 +94,6 @@ func (l *Local) Kubeconfig() api.Config {
 	}
 	return *config
 }
+
+// Help ends the help of a command that connects to Leasehold.
+const Help = "\n\nOn a control plane host with the static Pod, no connection flags are needed."

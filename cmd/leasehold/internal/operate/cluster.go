@@ -14,14 +14,13 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/internal/admin"
+	"github.com/leasehold/leasehold/cmd/internal/kubeflags"
 	"github.com/leasehold/leasehold/cmd/internal/printable"
+	"github.com/leasehold/leasehold/cmd/internal/staticpod"
 )
 
-// staticPodHelp ends the help of a command that connects to Leasehold.
-const staticPodHelp = "\n\nOn a control plane host with the static Pod, no connection flags are needed."
-
 // ClusterCommand groups what an operator does with the members of a cluster.
-func ClusterCommand(node NodeFlags) *cobra.Command {
+func ClusterCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "cluster",
 		Short: "List and change the members of a cluster; replace a node",
@@ -42,7 +41,7 @@ For static Pods, replace step 2 with "leasehold cluster remove ID" and then "lea
 To add a node without replacing one, omit --replace.
 
 If the host still works and only its data is lost or corrupt, use "leasehold repair" instead. If a majority of the nodes is lost, use
-"leasehold recover" or "leasehold snapshot restore".` + staticPodHelp,
+"leasehold recover" or "leasehold snapshot restore".` + staticpod.Help,
 		Example: `  # List the members
   leasehold cluster members --kubeconfig admin.kubeconfig
 
@@ -50,7 +49,7 @@ If the host still works and only its data is lost or corrupt, use "leasehold rep
   leasehold init --join host4 --replace n3`,
 		Args: cobra.NoArgs,
 	}
-	command.AddCommand(StatusCommand(node), membersCommand(), addCommand(), promoteCommand(), removeCommand(), transferLeaderCommand())
+	command.AddCommand(membersCommand(), addCommand(), promoteCommand(), removeCommand(), transferLeaderCommand())
 	return command
 }
 
@@ -173,27 +172,16 @@ type asking struct {
 
 // command completes a command with run and the flags.
 func (a *asking) command(command *cobra.Command, run func(*cobra.Command, []string) error) *cobra.Command {
-	command.Long += staticPodHelp
+	command.Long += staticpod.Help
 	command.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := checkOutput(a.output); err != nil {
+		if err := kubeflags.CheckOutput(a.output); err != nil {
 			return err
 		}
 		return run(cmd, args)
 	}
 	a.client.Kubeconfig.Add(command)
-	addOutput(command, &a.output)
+	kubeflags.AddOutput(command, &a.output)
 	return command
-}
-
-func addOutput(command *cobra.Command, output *string) {
-	command.Flags().StringVarP(output, "output", "o", "table", "output format: table or json")
-}
-
-func checkOutput(output string) error {
-	if output != "table" && output != "json" {
-		return fmt.Errorf("--output: must be table or json, not %q", output)
-	}
-	return nil
 }
 
 // members sends a request whose answer is the list of members, and prints the list.

@@ -38,7 +38,7 @@ func TestOperatorsAreAnsweredByANodeThatIsReady(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "kubeconfig")
 	require.NoError(t, os.WriteFile(file, config, 0o600))
 
-	members := ClusterCommand(nil)
+	members := ClusterCommand()
 	members.SetArgs([]string{"members", "--kubeconfig", file})
 	require.NoError(t, members.Execute())
 	save := snapshotSaveCommand()

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"k8s.io/client-go/tools/clientcmd"
@@ -18,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/internal/admin"
 	"github.com/leasehold/leasehold/cmd/internal/testkit/commandtest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/move"
 )
 
 func TestCommandsReachOnlyTheClusterOfTheirContext(t *testing.T) {
@@ -48,7 +48,7 @@ func TestCommandsReachOnlyTheClusterOfTheirContext(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "kubeconfig")
 	require.NoError(t, clientcmd.WriteToFile(*config, file))
-	program := commandtest.Of(func() *cobra.Command { return ClusterCommand(nil) }, MoveCommand, RepairCommand, SnapshotCommand)
+	program := commandtest.Of(ClusterCommand, move.Command, RepairCommand, SnapshotCommand)
 	run := func(line, context string) error {
 		_, err := program.Run(t, append(strings.Fields(line), "--kubeconfig", file, "--context", context)...)
 		return err

@@ -1,8 +1,6 @@
 package operate
 
 import (
-	"github.com/spf13/cobra"
-
 	"github.com/leasehold/leasehold/cmd/internal/testkit/commandtest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup"
 )
@@ -10,5 +8,4 @@ import (
 // released holds the data directories of earlier versions.
 const released = "../../testdata/released"
 
-var program = commandtest.Of(setup.Command, setup.KubeconfigCommand, RecoverCommand, RepairCommand, SnapshotCommand,
-	func() *cobra.Command { return StatusCommand(nil) })
+var program = commandtest.Of(setup.Command, setup.KubeconfigCommand, RecoverCommand, RepairCommand, SnapshotCommand)

@@ -39,13 +39,13 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 	recovery := cluster.Recovery{Node: node, Abandon: r.abandon, Check: r.check}
 	if r.abandon { // so that a missing or wrong kubeconfig changes nothing
 		if recovery.Members, err = r.members(ctx); err != nil {
-			return fmt.Errorf("nothing was done: %w; see %s", err, abandonPage)
+			return fmt.Errorf("nothing was done: %w; see %s", err, admin.AbandonPage)
 		}
 	}
 	kept, err := recovery.Rejoin(ctx, r.dataLost)
 	switch {
 	case errors.Is(err, cluster.ErrSound):
-		return fmt.Errorf("nothing was done: %w\nto go back to the old cluster, see %s", err, abandonPage)
+		return fmt.Errorf("nothing was done: %w\nto go back to the old cluster, see %s", err, admin.AbandonPage)
 	case errors.Is(err, cluster.ErrRefused):
 		if failed := r.run(ctx); failed != nil {
 			return fmt.Errorf("%w\nThe command also looked for a recovered or restored cluster, but found none that the node can join: %v\n%s", failed, err, ifNewCluster)
@@ -69,7 +69,6 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 }
 
 const (
-	abandonPage  = `"Abandon a recovery" in ` + recoveryPage
 	canRepair    = "%s needs a repair and can be repaired; this was only a check, so nothing was changed"
 	ifNewCluster = "If a recovered or restored cluster exists, wait until it is ready, or give its peer address with --join"
 )
@@ -83,10 +82,10 @@ func (r *repairing) checkAlone(ctx context.Context, node cluster.Directory, runn
 			return err
 		}
 		if slices.ContainsFunc(nodes, func(n admin.Node) bool { return len(n.Members) > 1 }) {
-			return fmt.Errorf("cannot abandon the recovery: %s is not the only member of its cluster. Either the node has already rejoined the old cluster, or other nodes have joined the recovered cluster. See %s", r.id, abandonPage)
+			return fmt.Errorf("cannot abandon the recovery: %s is not the only member of its cluster. Either the node has already rejoined the old cluster, or other nodes have joined the recovered cluster. See %s", r.id, admin.AbandonPage)
 		}
 	} else if _, err := (cluster.Recovery{Node: node, Check: true}).Rejoin(ctx, false); err == nil {
-		return fmt.Errorf("the new cluster is running on another host, not on %s. Run this command on the host where you ran the recovery or restore. See %s", r.id, abandonPage)
+		return fmt.Errorf("the new cluster is running on another host, not on %s. Run this command on the host where you ran the recovery or restore. See %s", r.id, admin.AbandonPage)
 	}
 	r.say("check passed: %s is stopped, or is the only member of its cluster; nothing was changed", r.id)
 	return nil

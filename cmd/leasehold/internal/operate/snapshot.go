@@ -9,7 +9,10 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/backup"
 	"github.com/leasehold/leasehold/cmd/internal/admin"
+	"github.com/leasehold/leasehold/cmd/internal/backupfile"
+	"github.com/leasehold/leasehold/cmd/internal/kubeflags"
 	"github.com/leasehold/leasehold/cmd/internal/printable"
+	"github.com/leasehold/leasehold/cmd/internal/staticpod"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -29,13 +32,13 @@ stopped. To migrate without downtime, use "leasehold move".`,
   leasehold snapshot save leases.backup --kubeconfig admin.kubeconfig
   leasehold snapshot inspect leases.backup`,
 	}
-	command.AddCommand(snapshotSaveCommand(), snapshotInspectCommand(), snapshotRestoreCommand(), snapshotFromEtcdCommand(), snapshotToEtcdCommand())
+	command.AddCommand(snapshotSaveCommand(), snapshotInspectCommand(), snapshotRestoreCommand())
 	return command
 }
 
 func snapshotSaveCommand() *cobra.Command {
 	var client admin.Client
-	var target backupTarget
+	var target backupfile.Target
 	command := &cobra.Command{
 		Use:   "save FILE",
 		Short: "Back up a running cluster to a file",
@@ -43,7 +46,7 @@ func snapshotSaveCommand() *cobra.Command {
 verified before it replaces an earlier one. It contains no certificates and no list of members.
 
 The command reads from any ready node, or only from the server that --context selects. It needs the role leasehold:operator, or
-the admin.kubeconfig from "leasehold init".` + staticPodHelp,
+the admin.kubeconfig from "leasehold init".` + staticpod.Help,
 		Example: `  # Back up the cluster
   leasehold snapshot save leases.backup --kubeconfig admin.kubeconfig
 
@@ -51,25 +54,25 @@ the admin.kubeconfig from "leasehold init".` + staticPodHelp,
   leasehold snapshot save - --kubeconfig admin.kubeconfig | gzip > leases.gz`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			target.file = args[0]
-			if err := target.check(); err != nil {
+			target.File = args[0]
+			if err := target.Check(); err != nil {
 				return err
 			}
 			at, err := client.SnapshotSource(cmd.Context())
 			if err != nil {
 				return admin.NameSource(err)
 			}
-			manifest, tell, err := target.save(cmd, func(w io.Writer) error { return admin.FetchSnapshot(cmd.Context(), at, w) })
+			manifest, tell, err := target.Save(cmd, func(w io.Writer) error { return admin.FetchSnapshot(cmd.Context(), at, w) })
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(tell, "saved %s: %d objects at revision %d, from node %s\n", target.name(), manifest.Objects, manifest.Revision, printable.Line(manifest.Node))
+			fmt.Fprintf(tell, "saved %s: %d objects at revision %d, from node %s\n", target.Name(), manifest.Objects, manifest.Revision, printable.Line(manifest.Node))
 			return nil
 		},
 	}
 	client.Kubeconfig.Add(command)
 	command.Flags().Lookup("context").Usage = "kubeconfig context of the server to read the backup from (default any node that is ready)"
-	target.register(command.Flags())
+	target.Register(command.Flags())
 	return command
 }
 
@@ -90,10 +93,10 @@ objects in each namespace. The exit status is 1 if the backup is corrupt or inco
   leasehold snapshot inspect leases.backup`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkOutput(output); err != nil {
+			if err := kubeflags.CheckOutput(output); err != nil {
 				return err
 			}
-			manifest, state, err := readBackup(cmd, args[0])
+			manifest, state, err := backupfile.Read(cmd, args[0])
 			if err != nil {
 				return err
 			}
@@ -104,7 +107,7 @@ objects in each namespace. The exit status is 1 if the backup is corrupt or inco
 			return told.print(cmd.OutOrStdout(), state)
 		},
 	}
-	addOutput(command, &output)
+	kubeflags.AddOutput(command, &output)
 	return command
 }
 

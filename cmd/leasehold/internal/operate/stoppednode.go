@@ -36,7 +36,7 @@ func configOr(command *cobra.Command, config *string, others ...string) {
 				_ = cmd.MarkFlagRequired(name) // fails for a flag that is not there
 			}
 		case *config == "":
-			return fmt.Errorf("--config is required, such as %s; see %q", usualConfig, cmd.CommandPath()+" --help")
+			return fmt.Errorf("--config is required, such as %s; see %q", settings.UsualFile, cmd.CommandPath()+" --help")
 		}
 		return nil
 	}
@@ -45,7 +45,7 @@ func configOr(command *cobra.Command, config *string, others ...string) {
 // stoppedNode is configuredNode, and also stops the node if the command runs in its Pod.
 func stoppedNode(cmd *cobra.Command, config string) (cluster.Directory, error) {
 	node, err := configuredNode(cmd, config)
-	if err == nil && inPod() {
+	if err == nil && settings.InPod() {
 		err = statefulset.Pause(cmd.Context(), node.Dir, node.ID)
 	}
 	return node, err
@@ -104,9 +104,6 @@ func readRevocations(path string) (*revocation.List, error) {
 	}
 	return revocation.Parse(data)
 }
-
-// inPod reports whether the command runs in a node's container of the Helm chart.
-func inPod() bool { return os.Getenv(settings.Variable("pod-uid")) != "" }
 
 // giveBack only warns, because the command's work is done: root in a container may lack the right to give files away.
 func giveBack(borrowed *process.Borrowed, cmd *cobra.Command) {
