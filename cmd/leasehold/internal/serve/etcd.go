@@ -6,11 +6,8 @@ import (
 	"net"
 	"slices"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
-	"go.opentelemetry.io/otel/trace"
 
-	"github.com/leasehold/leasehold/cmd/internal/certfile"
 	"github.com/leasehold/leasehold/cmd/internal/settings"
 	"github.com/leasehold/leasehold/httpapi/etcd"
 )
@@ -61,33 +58,64 @@ func (c *EtcdConfig) validate(errs *faults) {
 	}
 }
 
-// serveEtcd serves the etcd protocol until shutdown is called; calling it twice is safe. If listener is nil, the returned server is nil. If
-// the listener fails, one error is sent to serveErrors. Closing draining asks the clients to reconnect. node must not be a drainableStore,
-// because requests must keep succeeding until shutdown.
-func serveEtcd(listener net.Listener, node etcd.Node, mainEtcd *etcd.Main, mover *etcd.Mover, draining <-chan struct{}, certificates *certfile.Keeper, handshakes *handshakeFailures, rejections *rejectionTracker, tracer trace.Tracer, config Config, serveErrors chan<- error, logger hclog.Logger) (_ *etcd.Server, shutdown func()) {
-	if listener == nil {
-		return nil, func() {}
+// serveEtcd opens the etcd port if it is configured. It also starts the migration of Leases from and to kube-apiserver's etcd, which
+// "leasehold move" controls.
+func (s *service) serveEtcd(ctx context.Context) error {
+	mainEtcd, err := openMainEtcd(&s.config, s.certificates, s.components)
+	if err != nil {
+		return err
 	}
+	mover := newMover(s.node, mainEtcd, &s.config, s.logger)
+	s.stopEtcd = func() {}
+	if s.ports.etcd != nil {
+		server := s.newEtcdServer(mainEtcd, mover)
+		mover.WatchCaches = server.WatchCaches
+		s.stopEtcd = s.runEtcdServer(server)
+		s.collect(server, mover)
+	}
+	s.components.add("etcd server", s.stopEtcd)
+	s.status.mover.Store(mover)
+	s.startOnLeader(ctx, "move", mover)
+	return nil
+}
+
+// newEtcdServer returns the server of the etcd port. It bypasses s.store, because its requests must keep succeeding until it stops.
+// While the store drains, it only asks its clients to reconnect.
+func (s *service) newEtcdServer(mainEtcd *etcd.Main, mover *etcd.Mover) *etcd.Server {
 	handshakeFailed := func(from net.Addr, err error) {
-		handshakes.recordEtcdFailure(from, err)
-		rejections.etcdHandshakeFailed(err, certificates.EtcdAuthorities())
+		s.handshakeErrors.recordEtcdFailure(from, err)
+		s.access.rejections.etcdHandshakeFailed(err, s.certificates.EtcdAuthorities())
 	}
-	server := etcd.New(etcd.Config{
-		TLS: certificates.Etcd(), ClientNames: config.Etcd.ClientNames, Prefix: config.Etcd.Prefix, MaxInFlight: config.MaxInFlight, Tracer: tracer,
-		ElectionTimeout: config.ElectionTimeout, Leaving: draining, HandshakeFailed: handshakeFailed, Main: mainEtcd, Logger: logger.Named("etcd"),
-		Connecting: mover.Adopt, Authorities: certificates.EtcdAuthorities, Revocations: certificates.ClientRevocations, Unlisted: rejections.etcdClientNotAllowed,
-	}, node)
-	mover.WatchCaches = server.WatchCaches
+	return etcd.New(etcd.Config{
+		TLS:             s.certificates.Etcd(),
+		ClientNames:     s.config.Etcd.ClientNames,
+		Prefix:          s.config.Etcd.Prefix,
+		MaxInFlight:     s.config.MaxInFlight,
+		Tracer:          s.tracer,
+		ElectionTimeout: s.config.ElectionTimeout,
+		Leaving:         s.store.draining,
+		HandshakeFailed: handshakeFailed,
+		Main:            mainEtcd,
+		Logger:          s.logger.Named("etcd"),
+		Connecting:      mover.Adopt,
+		Authorities:     s.certificates.EtcdAuthorities,
+		Revocations:     s.certificates.ClientRevocations,
+		Unlisted:        s.access.rejections.etcdClientNotAllowed,
+	}, s.quotaNode)
+}
+
+// runEtcdServer serves until shutdown is called; calling it twice is safe. If the listener fails, one error is sent to s.serveErrors.
+func (s *service) runEtcdServer(server *etcd.Server) (shutdown func()) {
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
-		if err := server.Serve(listener); err != nil {
-			serveErrors <- fmt.Errorf("--etcd-listen: %w", err)
+		if err := server.Serve(s.ports.etcd); err != nil {
+			s.serveErrors <- fmt.Errorf("--etcd-listen: %w", err)
 		}
 	}()
-	logger.Info("etcd port is open", "address", listener.Addr().String(), "clients", config.Etcd.ClientNames)
-	return server, func() {
-		ctx, cancel := context.WithTimeout(context.Background(), config.ShutdownGrace)
+	s.logger.Info("etcd port is open", "address", s.ports.etcd.Addr().String(), "clients", s.config.Etcd.ClientNames)
+	return func() {
+		ctx, cancel := context.WithTimeout(context.Background(), s.config.ShutdownGrace)
 		defer cancel()
 		server.Shutdown(ctx)
 		<-stopped
