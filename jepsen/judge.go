@@ -83,7 +83,7 @@ func judgeHistory(dir string, spec Spec, f facts, h *history.History) (Outcome, 
 		figures = measureHolders(&spec, h, verdict, f.Fleet)
 	} else {
 		options := spec.checkOptions(f)
-		if options.Remembers && spec.Former == "" { // the nodes log from their history
+		if options.Remembers { // the nodes log from their history
 			options.NodeLogs = os.DirFS(filepath.Join(dir, "nodes"))
 		}
 		verdict = check.Judge(h, options)

@@ -19,30 +19,31 @@ func NewEntry(kind string, began time.Time, seed uint64) ledger.Entry {
 	return ledger.Entry{Time: began, Commit: env.Commit, Dirty: env.Dirty, Release: releaseOf(harnessCommit()), Machine: env.Machine, Kind: kind, Seed: seed}
 }
 
-// Paths in the repository: the file that sets the version, and the directory that gets an entry after each release.
+// Paths in the repository: a pattern for the file that sets the version, and the directory that gets an entry after each release.
 const (
-	versionFile = "cmd/internal/version/version.go"
+	versionFile = "cmd/*/version/version.go"
 	releasedDir = "cmd/leasehold/testdata/released/"
 )
 
-var versionNumber = regexp.MustCompile(`\bNumber\s*= "(v[^"]+)"`)
+var (
+	versionNumber = regexp.MustCompile(`\bNumber\s*= "(v[^"]+)"`)
+	commitHash    = regexp.MustCompile(`^[0-9a-f]+$`)
+)
 
 // releaseOf returns ledger.Entry.Release for the commit that is stamped into a binary. It returns "" if the binary has no stamp or
 // uncommitted changes, or if the repository around the working directory lacks the commit.
 func releaseOf(commit string, dirty bool) string {
-	if commit == "" || dirty {
+	if !commitHash.MatchString(commit) || dirty {
 		return ""
 	}
-	read := func(path string) ([]byte, error) {
-		return exec.Command("git", "cat-file", "blob", "--end-of-options", commit+":"+path).Output()
-	}
-	source, err := read(versionFile)
+	source, err := exec.Command("git", "grep", "-h", "-e", "Number", commit, "--", ":/"+versionFile).Output()
 	found := versionNumber.FindSubmatch(source)
 	if err != nil || found == nil {
 		return ""
 	}
 	version := string(found[1])
-	if _, err := read(releasedDir + version + "/COMMIT"); err == nil {
+	record := commit + ":" + releasedDir + version + "/COMMIT"
+	if exec.Command("git", "cat-file", "-e", record).Run() == nil {
 		return "after " + version // later commits keep a release's version until the next one is set
 	}
 	return version

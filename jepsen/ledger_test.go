@@ -36,7 +36,10 @@ func TestARunBecomesAnEntry(t *testing.T) {
 }
 
 func TestTheVersionIsWhereTheLedgerReadsIt(t *testing.T) {
-	source, err := os.ReadFile(filepath.Join("..", versionFile))
+	files, err := filepath.Glob(filepath.Join("..", versionFile))
+	require.NoError(t, err)
+	require.Len(t, files, 1)
+	source, err := os.ReadFile(files[0])
 	require.NoError(t, err)
 	assert.Regexp(t, versionNumber, string(source))
 	assert.FileExists(t, filepath.Join("..", releasedDir, "v0.4.0", "COMMIT"))

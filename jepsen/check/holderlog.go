@@ -30,14 +30,12 @@ type loggedChange struct {
 type droppedChanges struct{ lines, first, last uint64 }
 
 // judgeHolderLog judges that the nodes' logs together name each change of holder that clients saw, or count it as dropped, and name no other
-// (E3). A node repeats a line only as late. Logs without any such line are those of an earlier version, and are not judged.
+// (E3). A node repeats a line only as late.
 func judgeHolderLog(l *log) Result {
 	r := l.reporter("holderlog", "E3")
 	lines, drops, err := readHolderLogs(l.options.NodeLogs)
 	if err != nil {
 		r.note(Unknown, "E3", evidence{}, "failed to read the nodes' logs: %v", err)
-	}
-	if len(lines) == 0 {
 		return r.done()
 	}
 	loggedBy := make(map[uint64][]string)

@@ -54,4 +54,7 @@ func TestLogsMustNameExactlyTheChangesOfHolder(t *testing.T) {
 		assert.Equal(t, []string{"E3"}, broken(report), name)
 		assert.Contains(t, sentences(report), c.finding, name)
 	}
+
+	silent := check.Judge(h, check.Options{NodeLogs: fstest.MapFS{"n1/stderr.log": {Data: []byte("serving")}}})
+	assert.Contains(t, broken(silent), "E3", "no node has logged any change")
 }

@@ -70,14 +70,17 @@ type contender struct {
 	due           time.Time // when the wrapper must have ended; zero while it may run on
 }
 
+// gracePeriod is short, because the default would cost many handovers.
+const gracePeriod = "--grace-period=2s"
+
 // start starts a contender. The kernel kills its wrapper when the calling thread ends.
-func (s *seat) start(binary, name string, flags []string) (*contender, error) {
+func (s *seat) start(binary, name string) (*contender, error) {
 	output, input, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	defer output.Close()
-	cmd := exec.Command(binary, slices.Concat([]string{"lock", s.lock.name, "-q", "--kubeconfig", s.kubeconfig}, flags,
+	cmd := exec.Command(binary, slices.Concat([]string{"lock", s.lock.name, "-q", "--kubeconfig", s.kubeconfig, gracePeriod},
 		[]string{"--", "/bin/sh", "-c", work, "work", name, s.lock.out.Name()})...)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(setting string) bool { return strings.HasPrefix(setting, "LEASEHOLD_") })
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = output, s.lock.log, s.lock.log, childAttributes()

@@ -237,7 +237,7 @@ func TestRepairOfAnEmptyDirectoryKeepsToItsCluster(t *testing.T) {
 
 // Undamaged data may still be the wrong ones: from before a restore, or of another cluster.
 func TestRepairTellsWhatToDoWithWholeData(t *testing.T) {
-	dir := filepath.Join(devtest.ReleasedData(t, released+"/v0.2.0-dev.20fcdfd"), "node-2", "data")
+	dir := filepath.Join(devtest.ReleasedData(t, "../../testdata/released/v0.2.0-dev.20fcdfd"), "node-2", "data")
 	own, err := os.ReadFile(filepath.Join(dir, "incarnation"))
 	require.NoError(t, err)
 	for incarnation, says := range map[string]string{
