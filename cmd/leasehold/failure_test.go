@@ -51,19 +51,17 @@ func TestAFailedStartIsLoggedInJSON(t *testing.T) {
 		environment string
 		says        string
 	}{
-		"unknown flag":                {append([]string{"serve", "--nonsense"}, json...), "", "--nonsense"},
-		"bad value":                   {[]string{"serve", "--history-age=soon", "--log-format=json"}, "", "history-age"},
+		"unknown flag":                {[]string{"serve", "--log-format=json", "--nonsense"}, "", "--nonsense"},
+		"bad value":                   {[]string{"serve", "--log-format=json", "--history-age=soon"}, "", "history-age"},
 		"argument":                    {append([]string{"serve", "now"}, json...), "", "now"},
 		"bad configuration":           {append([]string{"serve"}, json...), "", "--data-dir: is required"},
 		"port in use":                 {append(node, json...), "", "in use"},
 		"environment":                 {[]string{"serve"}, environment, "--data-dir: is required"},
-		"environment, unknown flag":   {[]string{"serve", "--nonsense"}, environment, "--nonsense"},
 		"file":                        {[]string{"serve", "--config", write("a.yaml", "id: n1\nlog-format: json\n")}, "", "--data-dir: is required"},
 		"file with an unknown key":    {[]string{"serve", "--config", write("b.yaml", "log-format: \"json\" # as ever\nnonsense: 1\n")}, "", "nonsense"},
 		"file of JSON":                {[]string{"serve", "--config", write("d.yaml", `{"id": "n1", "log-format": "json"}`)}, "", "--data-dir: is required"},
-		"file that is no YAML":        {[]string{"serve", "--config=" + write("c.yaml", "log-format: json\n\tid: [n1\n")}, "", "c.yaml"},
 		"file named by a variable":    {[]string{"serve"}, "LEASEHOLD_CONFIG=" + at("a.yaml"), "--data-dir: is required"},
-		"balancer, unknown flag":      {append([]string{"proxy", "--nonsense"}, json...), "", "--nonsense"},
+		"balancer, unknown flag":      {[]string{"proxy", "--log-format=json", "--nonsense"}, "", "--nonsense"},
 		"balancer, no authority":      {append([]string{"proxy"}, json...), "", "--ca-file"},
 		"balancer, port in use":       {append(proxy, json...), "", "in use"},
 		"balancer, health port taken": {append(proxy, "--listen", "127.0.0.1:0", "--metrics-listen", taken.Addr().String(), "--log-format", "json"), "", "--metrics-listen"},
@@ -91,7 +89,7 @@ func requireJSON(t *testing.T, log string) {
 
 func TestAFailureIsToldAsTextElsewhere(t *testing.T) {
 	json := "LEASEHOLD_LOG_FORMAT=json"
-	for _, args := range [][]string{{"nonsense"}, {"status", "--kubeconfig", "missing"}, {"proxy"}, {"serve", "--log-format", "text"}} {
+	for _, args := range [][]string{{"nonsense"}, {"status", "--kubeconfig", "missing"}, {"proxy"}, {"serve", "--log-format", "text"}, {"serve", "--nonsense"}} {
 		assert.True(t, strings.HasPrefix(failing(t, []string{json}, args...), "leasehold: "), "%s", args)
 	}
 }

@@ -39,18 +39,19 @@ func init() {
 
 func main() {
 	root := rootCommand()
+	command, _, err := root.Find(os.Args[1:]) // after an error, it is the last command that was recognized
 	// The program that lock runs gets the user's umask and signals, and gives the exit status.
-	if command, _, err := root.Find(os.Args[1:]); err == nil && command.Parent() == root && command.Name() == lock.Name {
+	if err == nil && command.Parent() == root && command.Name() == lock.Name {
 		os.Exit(lock.ExitStatus(help.Explain(command, root.Execute(), synonyms)))
 	}
 	process.PrivateFiles()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
-	defer tellPanic(os.Args[1:])
+	defer tellPanic(command)
 	if command, err := root.ExecuteContextC(ctx); err != nil {
 		if !errors.Is(err, serve.ErrWouldFail) { // the check has reported it
-			tellFailure(command, os.Args[1:], help.Explain(command, err, synonyms))
+			tellFailure(command, help.Explain(command, err, synonyms))
 		}
 		if exit, ok := errors.AsType[*process.ExitError](err); ok {
 			os.Exit(exit.Code)

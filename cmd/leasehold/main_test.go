@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/internal/testkit/commandtest"
 	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/serve"
 )
 
 // beLeasehold is an environment variable that makes the test binary run as the command leasehold. With it, tests start real processes
@@ -19,7 +20,9 @@ func TestMain(m *testing.M) {
 	switch os.Getenv(beLeasehold) {
 	case "":
 	case "panic":
-		defer tellPanic(os.Args[1:])
+		command := serve.Command()
+		_ = command.ParseFlags(os.Args[2:]) // an error shows in the format of the output
+		defer tellPanic(command)
 		panic("out of order")
 	default:
 		main()
