@@ -8,10 +8,12 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/help"
 )
 
-const rootLong = `Leasehold is a highly available server for leader election, heartbeats and distributed locks. It serves the Kubernetes Lease API, so
-kubectl, client-go and controller-runtime work with it unchanged.
+const rootLong = `Leasehold is a highly available server for leader election, heartbeats and
+distributed locks. It serves the Kubernetes Lease API, so kubectl, client-go and
+controller-runtime work with it unchanged.
 
-Start with "leasehold dev" to try it on this machine, or with "leasehold init" to install a cluster on your own hosts.`
+Start with "leasehold dev" to try it on this machine, or with "leasehold init"
+to install a cluster on your own hosts.`
 
 const rootExample = `  # Start three local nodes
   leasehold dev
@@ -21,7 +23,7 @@ const rootExample = `  # Start three local nodes
   leasehold leases backup
   leasehold status`
 
-var commandGroups = help.Groups{"leasehold": {
+var commandGroups = []help.Group{
 	{Title: "Getting Started", Names: "dev init"},
 	{Title: "Lock and Lease", Names: "lock leases"},
 	{Title: "Server", Names: "serve proxy"},
@@ -29,13 +31,13 @@ var commandGroups = help.Groups{"leasehold": {
 	{Title: "Backup and Recovery", Names: "snapshot repair recover"},
 	{Title: "Certificate", Names: "kubeconfig pki"},
 	{Title: "Kubernetes", Names: "kubernetes move chart"},
-}}
+}
 
 // unlisted are the commands that only "help --all" lists. Unlike hidden commands, they stay in the reference and the completions.
 var unlisted = []string{"leasehold chart", "leasehold config bundle", "leasehold config export", "leasehold config install",
 	"leasehold pki bundle", "leasehold pki init", "leasehold pki node", "leasehold pki secrets"}
 
-var flagGroups = help.Groups{"leasehold serve": {
+var flagGroups = map[string][]help.Group{"leasehold serve": {
 	{Title: "General", Names: "config check id data-dir listen advertise-url shutdown-delay shutdown-grace help"},
 	{Title: "Cluster", Names: "initial-cluster join join-as-nonvoter promote-at bootstrap-marker-file peer-listen peer-advertise election-timeout"},
 	{Title: "TLS", Names: "tls-cert-file tls-private-key-file tls-min-version peer-cert-file peer-key-file peer-ca-file shared-ca"},
@@ -77,7 +79,8 @@ var synonyms = map[string][]string{
 // installHelp also gives examples to the commands that cobra adds.
 func installHelp(root *cobra.Command) {
 	var all bool
-	help.Install(root, commandGroups, flagGroups, func(c *cobra.Command) bool { return all || !slices.Contains(unlisted, c.CommandPath()) })
+	help.GroupCommands(root, commandGroups)
+	help.Install(root, flagGroups, func(c *cobra.Command) bool { return all || !slices.Contains(unlisted, c.CommandPath()) })
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	for _, command := range root.Commands() {

@@ -22,7 +22,7 @@ func (r release) addCompletions(binary string) error {
 // addManPages adds the pages of a command and of all commands below it. They are made from the help, so that the server need not
 // carry a generator.
 func (r release) addManPages(binary string, command []string, summary string) error {
-	help, err := output("", []string{"COLUMNS=100000"}, binary, slices.Concat([]string{"help", "--all"}, command)...) // man wraps the lines
+	help, err := output("", nil, binary, slices.Concat([]string{"help", "--all"}, command)...)
 	if err != nil {
 		return err
 	}
@@ -41,12 +41,11 @@ var (
 	// sections maps the headings of cobra's help to those of a man page.
 	sections = map[string]string{
 		"Usage:": "SYNOPSIS", "Aliases:": "ALIASES", "Examples:": "EXAMPLES", "Available Commands:": "COMMANDS",
-		"Flags:": "OPTIONS", "Global Flags:": "INHERITED OPTIONS",
 	}
-	sectionOrder = []string{"SYNOPSIS", "DESCRIPTION", "ALIASES", "COMMANDS", "OPTIONS", "INHERITED OPTIONS", "EXAMPLES"}
+	sectionOrder = []string{"SYNOPSIS", "DESCRIPTION", "ALIASES", "COMMANDS", "OPTIONS", "EXAMPLES"}
 
-	groupLine = regexp.MustCompile(`^([A-Z][\w ()]*) (Commands|Flags):$`)
-	flagLine  = regexp.MustCompile(`^ {2,6}(-.*?)(?:  +(.*))?$`) // the meaning of a long flag is on the next line
+	groupLine = regexp.MustCompile(`^([A-Z][\w ()]*) (Commands|flags):$`)
+	flagLine  = regexp.MustCompile(`^ {2,6}(-.*?)(?:  +(.*))?$`) // the meaning may be on the next lines
 	roff      = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "~", `\(ti`)
 )
 
@@ -60,7 +59,7 @@ func (r release) manPage(name, summary, help string) (page string, below map[str
 		case sections[line] != "":
 			section = sections[line]
 		case group != nil:
-			section = map[string]string{"Commands": "COMMANDS", "Flags": "OPTIONS"}[group[2]]
+			section = map[string]string{"Commands": "COMMANDS", "flags": "OPTIONS"}[group[2]]
 			bodies[section] += ".SS " + group[1] + "\n"
 		case strings.HasPrefix(line, `Use "leasehold`): // the hint at --help
 		case text == "":
@@ -70,9 +69,9 @@ func (r release) manPage(name, summary, help string) (page string, below map[str
 				below[word] = strings.TrimSpace(meaning)
 				bodies[section] += entry(name+"-"+word+"(1)", below[word])
 			}
-		case strings.HasSuffix(section, "OPTIONS") && flag != nil:
+		case section == "OPTIONS" && flag != nil:
 			bodies[section] += entry(flag[1], flag[2])
-		case strings.HasSuffix(section, "OPTIONS"):
+		case section == "OPTIONS":
 			bodies[section] = strings.TrimSuffix(bodies[section], textLine("")) + textLine(text)
 		case text != line: // an indented line is not joined with others
 			bodies[section] += ".br\n" + textLine(text) + ".br\n"

@@ -29,7 +29,8 @@ func Command() *cobra.Command {
 		Short: "Print the version of this binary",
 		Long: `Print the version of this binary and of the Kubernetes API that it serves.
 
-The command does not contact a cluster. To check running nodes, use "leasehold status".`,
+The command does not contact a cluster. To check running nodes, use "leasehold
+status".`,
 		Example: `  # Print the version
   leasehold version
 

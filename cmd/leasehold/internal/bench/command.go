@@ -27,11 +27,14 @@ func Command() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "bench (--kubeconfig FILE | --url URL | --etcd-endpoints URLS)",
 		Short: "Benchmark a Leasehold cluster, kube-apiserver or etcd",
-		Long: `Send load to a running server, and print its throughput, latency and CPU usage. The benchmark writes Leases and can overload the
-server, so there is no default kubeconfig.
+		Long: `Send load to a running server, and print its throughput, latency and CPU usage.
+The benchmark writes Leases and can overload the server, so there is no default
+kubeconfig.
 
-The modes renew, create, get, list and watch use the Lease API at --kubeconfig or --url. The modes etcd-renew and etcd-list use the etcd
-API at --etcd-endpoints. The mode echo needs no server: it measures a built-in echo server as a baseline.
+The modes renew, create, get, list and watch use the Lease API at --kubeconfig
+or --url. The modes etcd-renew and etcd-list use the etcd API at
+--etcd-endpoints. The mode echo needs no server: it measures a built-in echo
+server as a baseline.
 
 To run all modes against a temporary local cluster, use "leasehold bench suite".`,
 		Example: `  # Renew Leases in the development cluster as fast as possible
@@ -93,10 +96,12 @@ func suiteCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "suite",
 		Short: "Run all benchmarks against a temporary local cluster",
-		Long: `Start a temporary cluster of three nodes, run each benchmark for several rounds, and print the medians.
+		Long: `Start a temporary cluster of three nodes, run each benchmark for several rounds,
+and print the medians.
 
-The results are compared with a built-in echo server, and optionally with another leasehold binary or with etcd. To measure an existing
-server, use "leasehold bench".`,
+The results are compared with a built-in echo server, and optionally with
+another leasehold binary or with etcd. To measure an existing server, use
+"leasehold bench".`,
 		Example: `  # Run a short version of the suite
   leasehold bench suite --rounds 1 --duration 2s
 

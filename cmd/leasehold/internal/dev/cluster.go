@@ -30,19 +30,23 @@ func Command() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "dev [flags] [-- SERVE_FLAGS...]",
 		Short: "Run a local cluster for development and testing",
-		Long: `Run a local cluster to try Leasehold or to test a client. It needs no setup. To create a production cluster, use "leasehold init".
+		Long: `Run a local cluster to try Leasehold or to test a client. It needs no setup. To
+create a production cluster, use "leasehold init".
 
-By default, dev starts three nodes on 127.0.0.1:7443-7445 and a load balancer on 127.0.0.1:7493. It creates the directory .leasehold
-for their data, logs, certificates and tokens, and for an administrator's kubeconfig.
+By default, dev starts three nodes on 127.0.0.1:7443-7445 and a load balancer on
+127.0.0.1:7493. It creates the directory .leasehold for their data, logs,
+certificates and tokens, and for an administrator's kubeconfig.
 
-When dev prints "ready", use the cluster from a second terminal in the same directory:
+When dev prints "ready", use the cluster from a second terminal in the same
+directory:
 
   export KUBECONFIG="$PWD/.leasehold/kubeconfig"
   leasehold status
   leasehold lock demo -- echo hello
   kubectl get leases --all-namespaces
 
-Press Ctrl-C to stop the cluster. The next run continues with the same data; delete the directory to start over.
+Press Ctrl-C to stop the cluster. The next run continues with the same data;
+delete the directory to start over.
 
 Flags after -- are passed to each node. See "leasehold serve --help".`,
 		Example: `  # Start a cluster of three nodes

@@ -132,10 +132,12 @@ func devRestartCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "restart NUMBER",
 		Short: "Restart a node of a running development cluster",
-		Long: `Restart a node of the cluster that "leasehold dev" is running, for example to test how a client handles a failover.
+		Long: `Restart a node of the cluster that "leasehold dev" is running, for example to
+test how a client handles a failover.
 
-The node is stopped first if it is running. The command waits until the node is ready. If too few nodes are running for a quorum,
-it waits only until the node has started.`,
+The node is stopped first if it is running. The command waits until the node is
+ready. If too few nodes are running for a quorum, it waits only until the node
+has started.`,
 		Example: `  # Restart node-2
   leasehold dev restart 2
 

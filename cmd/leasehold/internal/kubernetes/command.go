@@ -11,13 +11,17 @@ func Command() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "kubernetes",
 		Short: "Print manifests and patches for a Kubernetes cluster",
-		Long: `Print the manifests and patches that connect Leasehold to a Kubernetes cluster. These commands do not contact or change a cluster.
+		Long: `Print the manifests and patches that connect Leasehold to a Kubernetes cluster.
+These commands do not contact or change a cluster.
 
-The usual setup stores kube-apiserver's Leases in Leasehold through --etcd-servers-overrides. "manifest" (singular) prints the static Pod
-that runs Leasehold on a kubeadm control plane host, and "patch" prints the changes to kube-apiserver. To migrate the Leases of a running
-cluster, follow "leasehold move --help".
+The usual setup stores kube-apiserver's Leases in Leasehold through
+--etcd-servers-overrides. "manifest" (singular) prints the static Pod that runs
+Leasehold on a kubeadm control plane host, and "patch" prints the changes to
+kube-apiserver. To migrate the Leases of a running cluster, follow "leasehold
+move --help".
 
-The alternative setup is an aggregated API. "manifests" (plural) prints the Service and APIServices that register a running Leasehold cluster.`,
+The alternative setup is an aggregated API. "manifests" (plural) prints the
+Service and APIServices that register a running Leasehold cluster.`,
 		Example: `  # Print the static Pod for the first control plane host
   leasehold kubernetes manifest --address 10.0.0.1 --init \
     --hosts 10.0.0.1,10.0.0.2,10.0.0.3
@@ -34,14 +38,19 @@ func manifestsCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "manifests {--address HOST:PORT... --ca-file FILE | --undo}",
 		Short: "Aggregated API: print the APIServices that point to Leasehold",
-		Long: `Print the Service and APIServices that register Leasehold as the aggregated API for coordination.k8s.io, so that kube-apiserver
-forwards Lease requests to it. These objects do not run Leasehold. To run it as a static Pod, use "leasehold kubernetes manifest" (singular).
+		Long: `Print the Service and APIServices that register Leasehold as the aggregated API
+for coordination.k8s.io, so that kube-apiserver forwards Lease requests to it.
+These objects do not run Leasehold. To run it as a static Pod, use "leasehold
+kubernetes manifest" (singular).
 
-The nodes need the --requestheader-* flags, and serving certificates with the name SERVICE.NAMESPACE.svc. Start kube-apiserver with
---runtime-config=coordination.k8s.io/v1=false; otherwise it briefly serves Leases from etcd each time it starts.
+The nodes need the --requestheader-* flags, and serving certificates with the
+name SERVICE.NAMESPACE.svc. Start kube-apiserver with
+--runtime-config=coordination.k8s.io/v1=false; otherwise it briefly serves
+Leases from etcd each time it starts.
 
-The objects do not migrate existing Leases: use "leasehold snapshot from-etcd" and "leasehold snapshot to-etcd". See
-docs/reference/aggregated-api.md for the steps.`,
+The objects do not migrate existing Leases: use "leasehold snapshot from-etcd"
+and "leasehold snapshot to-etcd". See docs/reference/aggregated-api.md for the
+steps.`,
 		Example: `  # Register Leasehold as the aggregated API
   leasehold kubernetes manifests --address leases.example.com:7443 \
     --ca-file pki/ca.crt | kubectl apply -f -

@@ -54,7 +54,8 @@ func patchCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "patch {config | probes | flags}",
 		Short: "Print the kube-apiserver changes that store Leases in Leasehold",
-		Long: `Print the changes that make kube-apiserver store its Leases in Leasehold, through Leasehold's etcd port.
+		Long: `Print the changes that make kube-apiserver store its Leases in Leasehold,
+through Leasehold's etcd port.
 
   config   read the ConfigMap kubeadm-config from standard input, and
            print it with kube-apiserver's new flags added
@@ -63,11 +64,15 @@ func patchCommand() *cobra.Command {
   flags    print the flags, one per line, for a kube-apiserver that
            kubeadm does not manage
 
-"config" puts Leasehold's entry first in --etcd-servers-overrides and keeps the other entries. Each run replaces the flags from the previous run, so specify all options each time.
+"config" puts Leasehold's entry first in --etcd-servers-overrides and keeps the
+other entries. Each run replaces the flags from the previous run, so specify all
+options each time.
 
-To replace an entry that stores Leases in another etcd, add --replace-override. --undo restores that entry.
+To replace an entry that stores Leases in another etcd, add --replace-override.
+--undo restores that entry.
 
-The changes do not migrate existing Leases. On a running cluster, apply them only as a step of "leasehold move".`,
+The changes do not migrate existing Leases. On a running cluster, apply them
+only as a step of "leasehold move".`,
 		Example: `  # Add the override to kubeadm's configuration
   kubectl -n kube-system get configmap kubeadm-config -o yaml |
     leasehold kubernetes patch config | kubectl replace -f -

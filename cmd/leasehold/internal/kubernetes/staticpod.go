@@ -12,14 +12,19 @@ func staticPodCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "manifest --address HOST [--hosts HOST,...] [--init]",
 		Short: "Static Pod: print the Pod that runs Leasehold on a kubeadm host",
-		Long: `Print the static Pod that runs Leasehold on one kubeadm control plane host, next to its stacked etcd. The Pod uses kubeadm's etcd
-peer certificate, so "leasehold init" is not needed.
+		Long: `Print the static Pod that runs Leasehold on one kubeadm control plane host, next
+to its stacked etcd. The Pod uses kubeadm's etcd peer certificate, so "leasehold
+init" is not needed.
 
-Save the output as ` + staticpod.ManifestFile + `. Use --init on the first host only; the others join through --hosts. The
-command only prints text and reads no files, so it can run anywhere, including in the container image.
+Save the output as ` + staticpod.ManifestFile + `.
 
-For a running cluster, continue with "leasehold move --help". See docs/migrate/kubeadm.md for all steps. To register Leasehold as an
-aggregated API instead, use "leasehold kubernetes manifests" (plural).`,
+Use --init on the first host only; the others join through --hosts. The command
+only prints text and reads no files, so it can run anywhere, including in the
+container image.
+
+For a running cluster, continue with "leasehold move --help". See
+docs/migrate/kubeadm.md for all steps. To register Leasehold as an aggregated
+API instead, use "leasehold kubernetes manifests" (plural).`,
 		Example: `  # Print the Pod for the first host
   leasehold kubernetes manifest --address 10.0.0.1 --init \
     --hosts 10.0.0.1,10.0.0.2,10.0.0.3

@@ -30,12 +30,17 @@ func Command() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "leases [[NAMESPACE/]NAME]",
 		Short: "Show who holds each Lease, and the result of a job's last run",
-		Long: `Show who holds each Lease and for how long, and which Leases are about to expire.
+		Long: `Show who holds each Lease and for how long, and which Leases are about to
+expire.
 
-In the table, HELD is how long the holder has had the Lease, and RENEWAL says whether the holder renews it on time. If NAME is a Lease that "leasehold lock" uses, the output also shows the host, time and exit status of the last command run under that lock.
+In the table, HELD is how long the holder has had the Lease, and RENEWAL says
+whether the holder renews it on time. If NAME is a Lease that "leasehold lock"
+uses, the output also shows the host, time and exit status of the last command
+run under that lock.
 
-The command works with Leasehold and with any Kubernetes cluster, and needs only permission to list and watch Leases. It lists all namespaces by
-default. The exit status is 0 if the Leases could be read, whatever their state.`,
+The command works with Leasehold and with any Kubernetes cluster, and needs only
+permission to list and watch Leases. It lists all namespaces by default. The
+exit status is 0 if the Leases could be read, whatever their state.`,
 		Example: `  # List the Leases in all namespaces, starting with those about to expire
   leasehold leases
 

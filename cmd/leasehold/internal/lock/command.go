@@ -46,16 +46,22 @@ type options struct {
 	command                           []string
 }
 
-const long = `Run a command while holding a Lease, so that only one host runs it at a time: a distributed lock for cron jobs and services.
+const long = `Run a command while holding a Lease, so that only one host runs it at a time: a
+distributed lock for cron jobs and services.
 
-lock waits for the Lease, starts the command, and releases the Lease when the command and its child processes have exited. If lock cannot
-renew the Lease, it terminates those processes before another host can take over. The command gets a fencing token in LEASE_TOKEN. To see where the command
-last ran and whether it succeeded, use "leasehold leases NAME".
+lock waits for the Lease, starts the command, and releases the Lease when the
+command and its child processes have exited. If lock cannot renew the Lease, it
+terminates those processes before another host can take over. The command gets a
+fencing token in LEASE_TOKEN. To see where the command last ran and whether it
+succeeded, use "leasehold leases NAME".
 
-lock works with Leasehold and with any Kubernetes cluster, and needs permission to get, watch, create and update the Lease. On Leasehold,
-"leasehold kubeconfig --user USER --lock NAME" creates a user with these permissions. A renewed kubeconfig is reloaded without a restart.
+lock works with Leasehold and with any Kubernetes cluster, and needs permission
+to get, watch, create and update the Lease. On Leasehold, "leasehold kubeconfig
+--user USER --lock NAME" creates a user with these permissions. A renewed
+kubeconfig is reloaded without a restart.
 
-The exit status is normally the command's, or 128 + the signal that terminated it. lock also has its own exit statuses:
+The exit status is normally the command's, or 128 + the signal that terminated
+it. lock also has its own exit statuses:
     0   --once skipped the command
    75   --wait timed out
   124   the Lease was lost, and the command was terminated

@@ -37,10 +37,12 @@ func Command() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "move",
 		Short: "Migrate Kubernetes Leases from etcd to Leasehold, or roll back",
-		Long: `Migrate the Leases of a Kubernetes cluster from its etcd to Leasehold, or roll back, while the API stays available.
+		Long: `Migrate the Leases of a Kubernetes cluster from its etcd to Leasehold, or roll
+back, while the API stays available.
 
-First install Leasehold on the control plane hosts: as static Pods with "leasehold kubernetes manifest", or as a package with
-"leasehold init --kubeadm". To migrate:
+First install Leasehold on the control plane hosts: as static Pods with
+"leasehold kubernetes manifest", or as a package with "leasehold init
+--kubeadm". To migrate:
 
   1. leasehold move start       (copy the Leases, and proxy to etcd)
   2. Add --etcd-servers-overrides to kube-apiserver, as printed by
@@ -57,10 +59,11 @@ To roll back:
      kubernetes patch config --undo". Restart one kube-apiserver at a time.
   4. leasehold move finish      (stop proxying to etcd)
 
-"leasehold move status" prints the next step. Each command can be interrupted and run again.
+"leasehold move status" prints the next step. Each command can be interrupted
+and run again.
 
-If you can stop all kube-apiservers, you can migrate with a backup instead: see "leasehold snapshot from-etcd" and
-"leasehold snapshot to-etcd".` + staticpod.Help,
+If you can stop all kube-apiservers, you can migrate with a backup instead: see
+"leasehold snapshot from-etcd" and "leasehold snapshot to-etcd".` + staticpod.Help,
 		Example: `  # Start a migration, and add the override to kubeadm's configuration
   leasehold move start &&
     kubectl -n kube-system get configmap kubeadm-config -o yaml |
@@ -183,10 +186,13 @@ func startCommand() *cobra.Command {
 	command := step.command(&cobra.Command{
 		Use:   "start",
 		Short: "Start a migration: proxy requests to etcd and copy the Leases",
-		Long: `Start a migration. Leasehold proxies the requests on its etcd port to the Kubernetes cluster's main etcd, and keeps a copy
-of the Leases. The Leases are still stored in etcd. Leasehold must have no Leases of its own, and its nodes must run with --move-etcd-endpoints.
+		Long: `Start a migration. Leasehold proxies the requests on its etcd port to the
+Kubernetes cluster's main etcd, and keeps a copy of the Leases. The Leases are
+still stored in etcd. Leasehold must have no Leases of its own, and its nodes
+must run with --move-etcd-endpoints.
 
-Next, restart one kube-apiserver at a time with the --etcd-servers-overrides from "leasehold kubernetes patch". After the last one, run "leasehold move cut".`,
+Next, restart one kube-apiserver at a time with the --etcd-servers-overrides
+from "leasehold kubernetes patch". After the last one, run "leasehold move cut".`,
 		Example: `  # Start a migration
   leasehold move start --kubeconfig admin.kubeconfig`,
 	}, func(cmd *cobra.Command, status etcd.MoveStatus) error {
@@ -205,10 +211,13 @@ func cutCommand() *cobra.Command {
 	command := step.command(&cobra.Command{
 		Use:   "cut",
 		Short: "Cut over: store the Leases in Leasehold instead of etcd",
-		Long: `Cut over: store the Leases in Leasehold instead of etcd. All kube-apiservers must already write through Leasehold: the command waits until no Lease write
-has bypassed Leasehold for 30 seconds. Lease requests pause during the cutover, usually for less than a second.
+		Long: `Cut over: store the Leases in Leasehold instead of etcd. All kube-apiservers
+must already write through Leasehold: the command waits until no Lease write has
+bypassed Leasehold for 30 seconds. Lease requests pause during the cutover,
+usually for less than a second.
 
-Next, run "leasehold move seal" to make the old Leases in etcd unreadable. To undo the cutover, use "leasehold move back".`,
+Next, run "leasehold move seal" to make the old Leases in etcd unreadable. To
+undo the cutover, use "leasehold move back".`,
 		Example: `  # Cut over to Leasehold
   leasehold move cut --kubeconfig admin.kubeconfig
 
@@ -226,20 +235,27 @@ func backCommand() *cobra.Command {
 	command := step.command(&cobra.Command{
 		Use:   "back",
 		Short: "Roll back: store the Leases in etcd again",
-		Long: `Copy the Leases back to the main etcd, which stores them from then on. Leasehold proxies requests to etcd until you run "leasehold move finish".
+		Long: `Copy the Leases back to the main etcd, which stores them from then on. Leasehold
+proxies requests to etcd until you run "leasehold move finish".
 
-Before this command, disable the watch cache for Leases with "leasehold kubernetes patch config --watch-cache=false". Restart one kube-apiserver at a time.
+Before this command, disable the watch cache for Leases with "leasehold
+kubernetes patch config --watch-cache=false". Restart one kube-apiserver at a
+time.
 
-After this command, use "leasehold kubernetes patch config --undo" to enable the cache and remove Leasehold from --etcd-servers-overrides.
-Restart the kube-apiservers again, then run "leasehold move finish".
+After this command, use "leasehold kubernetes patch config --undo" to enable the
+cache and remove Leasehold from --etcd-servers-overrides. Restart the
+kube-apiservers again, then run "leasehold move finish".
 
-The Leases' resourceVersions will decrease, and so will fencing tokens that are based on them.
+The Leases' resourceVersions will decrease, and so will fencing tokens that are
+based on them.
 
-Every informer will relist the Leases, and kube-controller-manager sees no node heartbeats during its relist. With many thousands of
-Kubernetes nodes, raise kube-controller-manager's --node-monitor-grace-period first.
+Every informer will relist the Leases, and kube-controller-manager sees no node
+heartbeats during its relist. With many thousands of Kubernetes nodes, raise
+kube-controller-manager's --node-monitor-grace-period first.
 
-With Kubernetes 1.37 or later, restart kube-controller-manager afterwards, or it may treat the lower resourceVersions as stale and keep a
-failed Kubernetes node Ready.`,
+With Kubernetes 1.37 or later, restart kube-controller-manager afterwards, or it
+may treat the lower resourceVersions as stale and keep a failed Kubernetes node
+Ready.`,
 		Example: `  # Roll back to etcd
   leasehold move back --kubeconfig admin.kubeconfig`,
 	}, func(cmd *cobra.Command, status etcd.MoveStatus) error {
@@ -277,10 +293,14 @@ func finishCommand() *cobra.Command {
 	return step.command(&cobra.Command{
 		Use:   "finish",
 		Short: "Finish a rollback, or cancel a migration before the cutover",
-		Long: `Stop proxying requests to the main etcd, and delete Leasehold's copy of the Leases. Run it after "leasehold move back", or to cancel a
-migration before "leasehold move cut". A completed migration to Leasehold does not need this command.
+		Long: `Stop proxying requests to the main etcd, and delete Leasehold's copy of the
+Leases. Run it after "leasehold move back", or to cancel a migration before
+"leasehold move cut". A completed migration to Leasehold does not need this
+command.
 
-First remove Leasehold from --etcd-servers-overrides, and restart all kube-apiservers. The command waits until no write has gone through Leasehold for 30 seconds.`,
+First remove Leasehold from --etcd-servers-overrides, and restart all
+kube-apiservers. The command waits until no write has gone through Leasehold for
+30 seconds.`,
 		Example: `  # Finish a rollback
   leasehold move finish --kubeconfig admin.kubeconfig`,
 	}, tellDone)

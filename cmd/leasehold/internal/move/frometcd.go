@@ -27,12 +27,16 @@ func FromEtcdCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "from-etcd FILE [--endpoints URL,...]",
 		Short: "Back up the Leases in a Kubernetes cluster's etcd",
-		Long: `Read the Leases and LeaseCandidates of a running etcd at one revision, and save them as a backup for "leasehold snapshot restore".
-FILE is the backup to write, or "-" for standard output. The command does not read etcd snapshots, and changes nothing in etcd.
+		Long: `Read the Leases and LeaseCandidates of a running etcd at one revision, and save
+them as a backup for "leasehold snapshot restore". FILE is the backup to write,
+or "-" for standard output. The command does not read etcd snapshots, and
+changes nothing in etcd.
 
-Stop all kube-apiservers first, or the backup will miss their later writes. To migrate without downtime, use "leasehold move" instead.
+Stop all kube-apiservers first, or the backup will miss their later writes. To
+migrate without downtime, use "leasehold move" instead.
 
-The objects keep their resourceVersions. The backup's revision is set far above etcd's, so that informers relist the Leases after the migration.` +
+The objects keep their resourceVersions. The backup's revision is set far above
+etcd's, so that informers relist the Leases after the migration.` +
 			staticpod.Help,
 		Example: `  # Back up the Leases of a kubeadm cluster
   leasehold snapshot from-etcd leases.backup \

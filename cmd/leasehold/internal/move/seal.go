@@ -35,14 +35,19 @@ func sealCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "seal FILE [--endpoints URL,...]",
 		Short: "Save etcd's old Leases to a file, then make them unreadable",
-		Long: `Seal the old Leases that a migration leaves in the Kubernetes cluster's main etcd. The command saves them to FILE, then overwrites them with a value that kube-apiserver cannot decode. Run it after
-"leasehold move cut", and keep FILE: "leasehold move unseal" needs it to undo the seal.
+		Long: `Seal the old Leases that a migration leaves in the Kubernetes cluster's main
+etcd. The command saves them to FILE, then overwrites them with a value that
+kube-apiserver cannot decode. Run it after "leasehold move cut", and keep FILE:
+"leasehold move unseal" needs it to undo the seal.
 
-Sealing prevents a second leader: if a kube-apiserver loses its --etcd-servers-overrides, it gets an error instead of etcd's old Leases.
-The error explains the fix. Seals from older releases lack this explanation; run the command again to add it.
+Sealing prevents a second leader: if a kube-apiserver loses its
+--etcd-servers-overrides, it gets an error instead of etcd's old Leases. The
+error explains the fix. Seals from older releases lack this explanation; run the
+command again to add it.
 
-Leases that are created after the cutover are not protected, because etcd has no copy to seal. The kube-apiservers' identity Leases stay
-unsealed, so that Leasehold can raise an alarm if one is renewed directly in etcd.` + staticpod.Help,
+Leases that are created after the cutover are not protected, because etcd has no
+copy to seal. The kube-apiservers' identity Leases stay unsealed, so that
+Leasehold can raise an alarm if one is renewed directly in etcd.` + staticpod.Help,
 		Example: `  # Seal the old Leases, on a control plane host with the static Pod
   leasehold move seal /var/backups/leasehold/leases.sealed
 
@@ -202,11 +207,11 @@ func unsealCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "unseal FILE [--endpoints URL,...]",
 		Short: "Undo \"move seal\": make the old Leases in etcd readable again",
-		Long: `Undo "leasehold move seal": for each Lease that is still sealed in the main etcd, restore the value from FILE. Leasehold does not need
-to be running.
+		Long: `Undo "leasehold move seal": for each Lease that is still sealed in the main
+etcd, restore the value from FILE. Leasehold does not need to be running.
 
-The restored values date from the cutover. For newer values, use "leasehold move back", or copy a Leasehold backup to etcd with
-"leasehold snapshot to-etcd".` + staticpod.Help,
+The restored values date from the cutover. For newer values, use "leasehold move
+back", or copy a Leasehold backup to etcd with "leasehold snapshot to-etcd".` + staticpod.Help,
 		Example: `  # Restore the sealed Leases
   leasehold move unseal leases.sealed \
 ` + etcdFlagsExample,

@@ -32,8 +32,9 @@ func statusCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "status [-o json]",
 		Short: "Show the state of a migration and the next step",
-		Long: `Show the migration's phase, where the Leases are stored, and how far Leasehold's copy lags. Also list the kube-apiservers that write
-through Leasehold, any alarms, and the next step. The exit status is 1 while an alarm is active.
+		Long: `Show the migration's phase, where the Leases are stored, and how far Leasehold's
+copy lags. Also list the kube-apiservers that write through Leasehold, any
+alarms, and the next step. The exit status is 1 while an alarm is active.
 
 For the health of Leasehold's own nodes, use "leasehold status".` + staticpod.Help,
 		Example: `  # Show the state of the migration

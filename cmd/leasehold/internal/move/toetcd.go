@@ -31,16 +31,21 @@ func ToEtcdCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "to-etcd FILE [--endpoints URL,...]",
 		Short: "Restore the Leases of a backup to a Kubernetes cluster's etcd",
-		Long: `Copy the Leases from the backup FILE ("-" for standard input) to a running etcd or kine. They replace Leases with the
-same names. The identity Leases of Leasehold's nodes are skipped. If the command fails, run it again.
+		Long: `Copy the Leases from the backup FILE ("-" for standard input) to a running etcd
+or kine. They replace Leases with the same names. The identity Leases of
+Leasehold's nodes are skipped. If the command fails, run it again.
 
-Stop all kube-apiservers first. To roll back without downtime, use "leasehold move back" instead.
+Stop all kube-apiservers first. To roll back without downtime, use "leasehold
+move back" instead.
 
-The objects get new resourceVersions from etcd. If those are lower than Leasehold's, restart every client that watches Leases, or it will
-receive no more events.
+The objects get new resourceVersions from etcd. If those are lower than
+Leasehold's, restart every client that watches Leases, or it will receive no
+more events.
 
-If kube-apiserver stored LeaseCandidates in Leasehold too, add --lease-candidates to treat them like Leases. Without the flag,
-the command deletes no LeaseCandidate, and copies only those whose resourceVersion is above etcd's current revision.` + staticpod.Help,
+If kube-apiserver stored LeaseCandidates in Leasehold too, add
+--lease-candidates to treat them like Leases. Without the flag, the command
+deletes no LeaseCandidate, and copies only those whose resourceVersion is above
+etcd's current revision.` + staticpod.Help,
 		Example: `  # Replace the Leases of a kubeadm cluster with those of a backup
   leasehold snapshot to-etcd leases.backup --prune \
 ` + etcdFlagsExample,

@@ -24,8 +24,9 @@ func ClusterCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "cluster",
 		Short: "List and change the members of a cluster; replace a node",
-		Long: `List and change the members of a cluster. These commands need a user with the role leasehold:operator, such as the one in the
-admin.kubeconfig that "leasehold init" writes.
+		Long: `List and change the members of a cluster. These commands need a user with the
+role leasehold:operator, such as the one in the admin.kubeconfig that "leasehold
+init" writes.
 
 To replace a dead node, while a majority of the nodes is still running:
 
@@ -36,12 +37,14 @@ To replace a dead node, while a majority of the nodes is still running:
   3. Wait until "leasehold cluster members" shows the new node as a voter
      with 0 in the BEHIND column.
 
-For static Pods, replace step 2 with "leasehold cluster remove ID" and then "leasehold kubernetes manifest".
+For static Pods, replace step 2 with "leasehold cluster remove ID" and then
+"leasehold kubernetes manifest".
 
 To add a node without replacing one, omit --replace.
 
-If the host still works and only its data is lost or corrupt, use "leasehold repair" instead. If a majority of the nodes is lost, use
-"leasehold recover" or "leasehold snapshot restore".` + staticpod.Help,
+If the host still works and only its data is lost or corrupt, use "leasehold
+repair" instead. If a majority of the nodes is lost, use "leasehold recover" or
+"leasehold snapshot restore".` + staticpod.Help,
 		Example: `  # List the members
   leasehold cluster members --kubeconfig admin.kubeconfig
 
@@ -58,12 +61,15 @@ func membersCommand() *cobra.Command {
 	return ask.command(&cobra.Command{
 		Use:   "members",
 		Short: "List the members of the cluster",
-		Long: `List the members as the leader sees them: ID, peer address, role, whether each responds to the leader, and how many log entries it
-is behind. The role "awaited" means that the member is registered but has not joined yet.
+		Long: `List the members as the leader sees them: ID, peer address, role, whether each
+responds to the leader, and how many log entries it is behind. The role
+"awaited" means that the member is registered but has not joined yet.
 
-The PROMOTION column says how a non-voter becomes a voter: "automatic" (as soon as it has caught up) or "by command" (when you run "leasehold cluster promote").
+The PROMOTION column says how a non-voter becomes a voter: "automatic" (as soon
+as it has caught up) or "by command" (when you run "leasehold cluster promote").
 
-This command needs a quorum. To check the cluster's health, or if it has no leader, use "leasehold status".`,
+This command needs a quorum. To check the cluster's health, or if it has no
+leader, use "leasehold status".`,
 		Example: `  # List the members
   leasehold cluster members --kubeconfig admin.kubeconfig
 
@@ -81,10 +87,12 @@ func addCommand() *cobra.Command {
 	command := ask.command(&cobra.Command{
 		Use:   "add ID [--peer-address HOST:PORT] [--nonvoter]",
 		Short: "Register a new member before its node starts",
-		Long: `Register a new member before its node starts, for example to keep it a non-voter. The member is listed as "awaited" until you
-start the node with "leasehold serve --join". ID is the name in the node's peer certificate.
+		Long: `Register a new member before its node starts, for example to keep it a
+non-voter. The member is listed as "awaited" until you start the node with
+"leasehold serve --join". ID is the name in the node's peer certificate.
 
-This step is optional, and it creates no certificates. To add a node, use "leasehold init --join HOST": the node registers itself.`,
+This step is optional, and it creates no certificates. To add a node, use
+"leasehold init --join HOST": the node registers itself.`,
 		Example: `  # Register n4 as a member that replicates but does not vote
   leasehold cluster add n4 --nonvoter --kubeconfig admin.kubeconfig`,
 		Args: cobra.ExactArgs(1),
@@ -103,9 +111,11 @@ func promoteCommand() *cobra.Command {
 	return ask.command(&cobra.Command{
 		Use:   "promote ID",
 		Short: "Promote a non-voter to a voter",
-		Long: `Promote a non-voter (a learner, in etcd's terms) to a voter. If the node is behind, it is promoted as soon as it has caught up.
+		Long: `Promote a non-voter (a learner, in etcd's terms) to a voter. If the node is
+behind, it is promoted as soon as it has caught up.
 
-A node that joins is normally promoted automatically. Use this command after "leasehold cluster add --nonvoter" or "leasehold serve --join-as-nonvoter".`,
+A node that joins is normally promoted automatically. Use this command after
+"leasehold cluster add --nonvoter" or "leasehold serve --join-as-nonvoter".`,
 		Example: `  # Promote n4
   leasehold cluster promote n4 --kubeconfig admin.kubeconfig`,
 		Args: cobra.ExactArgs(1),
@@ -120,12 +130,17 @@ func removeCommand() *cobra.Command {
 	command := ask.command(&cobra.Command{
 		Use:   "remove ID [--force]",
 		Short: "Remove a member from the cluster",
-		Long: `Remove a running or dead member from the cluster. If the member is running, its process exits. "leasehold cluster members" lists the IDs.
+		Long: `Remove a running or dead member from the cluster. If the member is running, its
+process exits. "leasehold cluster members" lists the IDs.
 
-A majority of the remaining voters must respond; --force skips this check. The last voter cannot be removed.
+A majority of the remaining voters must respond; --force skips this check. The
+last voter cannot be removed.
 
-The node's certificate stays valid, so the node can join again with an empty data directory. To revoke the certificate too, start with
-"leasehold init --remove ID" or "leasehold init --join HOST --replace ID", and follow the steps that it prints. If only the node's data is lost or corrupt, use "leasehold repair".`,
+The node's certificate stays valid, so the node can join again with an empty
+data directory. To revoke the certificate too, start with "leasehold init
+--remove ID" or "leasehold init --join HOST --replace ID", and follow the steps
+that it prints. If only the node's data is lost or corrupt, use "leasehold
+repair".`,
 		Example: `  # Remove n3
   leasehold cluster remove n3 --kubeconfig admin.kubeconfig`,
 		Args: cobra.ExactArgs(1),
@@ -150,8 +165,9 @@ func transferLeaderCommand() *cobra.Command {
 	return ask.command(&cobra.Command{
 		Use:   "transfer-leader [ID]",
 		Short: "Transfer leadership to another voter",
-		Long: `Transfer the cluster's leadership to another voter, for example before maintenance of the leader's host, and print the ID of the
-new leader. Without an ID, the most up-to-date voter is chosen.`,
+		Long: `Transfer the cluster's leadership to another voter, for example before
+maintenance of the leader's host, and print the ID of the new leader. Without an
+ID, the most up-to-date voter is chosen.`,
 		Example: `  # Make n2 the leader
   leasehold cluster transfer-leader n2 --kubeconfig admin.kubeconfig`,
 		Args: cobra.MaximumNArgs(1),

@@ -21,13 +21,15 @@ func SnapshotCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "snapshot",
 		Short: "Back up and restore a cluster",
-		Long: `Back up and restore a cluster. "save" writes a backup of a running cluster, "inspect" verifies a backup, and "restore" creates a
-new cluster from one. For scheduled backups, use "leasehold serve --backup-dir".
+		Long: `Back up and restore a cluster. "save" writes a backup of a running cluster,
+"inspect" verifies a backup, and "restore" creates a new cluster from one. For
+scheduled backups, use "leasehold serve --backup-dir".
 
 If only one node has lost its data, no backup is needed: use "leasehold repair".
 
-"from-etcd" and "to-etcd" copy the Leases of a Kubernetes cluster between its etcd and a backup, for a migration with all kube-apiservers
-stopped. To migrate without downtime, use "leasehold move".`,
+"from-etcd" and "to-etcd" copy the Leases of a Kubernetes cluster between its
+etcd and a backup, for a migration with all kube-apiservers stopped. To migrate
+without downtime, use "leasehold move".`,
 		Example: `  # Back up the cluster, and verify the backup
   leasehold snapshot save leases.backup --kubeconfig admin.kubeconfig
   leasehold snapshot inspect leases.backup`,
@@ -42,11 +44,13 @@ func snapshotSaveCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "save FILE",
 		Short: "Back up a running cluster to a file",
-		Long: `Back up all objects of a running cluster to FILE, or to standard output if FILE is "-". Writes are not blocked. The backup is
-verified before it replaces an earlier one. It contains no certificates and no list of members.
+		Long: `Back up all objects of a running cluster to FILE, or to standard output if FILE
+is "-". Writes are not blocked. The backup is verified before it replaces an
+earlier one. It contains no certificates and no list of members.
 
-The command reads from any ready node, or only from the server that --context selects. It needs the role leasehold:operator, or
-the admin.kubeconfig from "leasehold init".` + staticpod.Help,
+The command reads from any ready node, or only from the server that --context
+selects. It needs the role leasehold:operator, or the admin.kubeconfig from
+"leasehold init".` + staticpod.Help,
 		Example: `  # Back up the cluster
   leasehold snapshot save leases.backup --kubeconfig admin.kubeconfig
 
@@ -87,8 +91,9 @@ func snapshotInspectCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "inspect FILE [-o json]",
 		Short: "Verify a backup and print a summary",
-		Long: `Verify the backup in FILE, or on standard input if FILE is "-". Print its revision, when and where it was saved, and the number of
-objects in each namespace. The exit status is 1 if the backup is corrupt or incomplete.`,
+		Long: `Verify the backup in FILE, or on standard input if FILE is "-". Print its
+revision, when and where it was saved, and the number of objects in each
+namespace. The exit status is 1 if the backup is corrupt or incomplete.`,
 		Example: `  # Verify a backup
   leasehold snapshot inspect leases.backup`,
 		Args: cobra.ExactArgs(1),

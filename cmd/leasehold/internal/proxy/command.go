@@ -36,15 +36,19 @@ func Command() *cobra.Command {
 		Short: "Run a load balancer in front of the nodes",
 		Long: `Run a TCP load balancer in front of the nodes of a cluster.
 
-A Kubernetes client connects to a single URL. Point it at the load balancer, which checks each node's /readyz, sends new
-connections to the ready nodes, and closes the connections to a node that fails, so that clients reconnect in time to keep their Leases.
+A Kubernetes client connects to a single URL. Point it at the load balancer,
+which checks each node's /readyz, sends new connections to the ready nodes, and
+closes the connections to a node that fails, so that clients reconnect in time
+to keep their Leases.
 
-TLS is passed through, so the nodes' certificates must include the name or address that clients use for the load balancer. They already
-include 127.0.0.1, for a proxy on the client's own machine: see "leasehold kubeconfig --local-proxy". To add another name, pass --name to
-"leasehold init" or "leasehold pki node".
+TLS is passed through, so the nodes' certificates must include the name or
+address that clients use for the load balancer. They already include 127.0.0.1,
+for a proxy on the client's own machine: see "leasehold kubeconfig
+--local-proxy". To add another name, pass --name to "leasehold init" or
+"leasehold pki node".
 
-The load balancer is configured only by flags. It does not read the LEASEHOLD_* environment variables or the configuration file of
-"leasehold serve".`,
+The load balancer is configured only by flags. It does not read the LEASEHOLD_*
+environment variables or the configuration file of "leasehold serve".`,
 		Example: `  # Serve the clients on this host, at 127.0.0.1:7493
   leasehold proxy --kubeconfig scheduler.kubeconfig
 

@@ -24,10 +24,12 @@ func Command() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a node of a cluster",
-		Long: `Run one node of a Leasehold cluster in the foreground, until it receives SIGINT or SIGTERM.
+		Long: `Run one node of a Leasehold cluster in the foreground, until it receives SIGINT
+or SIGTERM.
 
-To try Leasehold on one machine, use "leasehold dev" instead. To set up a real cluster, start with "leasehold init": it generates ` +
-			`the certificates and a serve.yaml for each host, and prints the commands that start the nodes.
+To try Leasehold on one machine, use "leasehold dev" instead. To set up a real
+cluster, start with "leasehold init": it generates the certificates and a
+serve.yaml for each host, and prints the commands that start the nodes.
 
 Each setting is taken from the first of these sources that has it:
 
@@ -35,10 +37,12 @@ Each setting is taken from the first of these sources that has it:
   an environment variable    LEASEHOLD_DATA_DIR=/var/lib/leasehold
   the YAML file in --config  data-dir: /var/lib/leasehold
 
-A node needs the flags marked as required, and a way to authenticate clients, such as --client-ca-file.
+A node needs the flags marked as required, and a way to authenticate clients,
+such as --client-ca-file.
 
-Certificates, tokens, RBAC manifests and the authentication configuration are reloaded when their files change, and on SIGHUP. ` +
-			`Other changes require a restart. Validate them first with --check.`,
+Certificates, tokens, RBAC manifests and the authentication configuration are
+reloaded when their files change, and on SIGHUP. Other changes require a
+restart. Validate them first with --check.`,
 		Example: `  # Run a node with the configuration that "leasehold init" generated
   leasehold serve --config /etc/leasehold/serve.yaml
 

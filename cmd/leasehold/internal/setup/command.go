@@ -20,15 +20,18 @@ func Command() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "pki",
 		Short: "Create, renew and revoke certificates",
-		Long: `Create and renew the CAs of a cluster and the certificates of its nodes and users.
+		Long: `Create and renew the CAs of a cluster and the certificates of its nodes and
+users.
 
-For a new cluster, use "leasehold init", which creates all certificates and the configuration in one step. If you write the configuration
-yourself, see "leasehold pki init --help".
+For a new cluster, use "leasehold init", which creates all certificates and the
+configuration in one step. If you write the configuration yourself, see
+"leasehold pki init --help".
 
-Certificates expire after one year by default. To renew them, run these in the directory where you ran "leasehold init":
+Certificates expire after one year by default. To renew them, run these in the
+directory where you ran "leasehold init":
 
   leasehold pki renew                        all nodes
-  leasehold pki renew --clients              all clients that are due for renewal
+  leasehold pki renew --clients all clients that are due for renewal
   leasehold kubeconfig --user NAME --force   one client`,
 		Example: `  # Renew the certificates of all nodes
   leasehold pki renew
@@ -62,13 +65,15 @@ func pkiInitCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "init",
 		Short: "Create only the two CAs of a cluster",
-		Long: `Create the two CAs of a cluster in --dir: "ca" signs server and client certificates, and "peer-ca" signs the certificates for
-connections between nodes. Continue with "leasehold pki node" for each node.
+		Long: `Create the two CAs of a cluster in --dir: "ca" signs server and client
+certificates, and "peer-ca" signs the certificates for connections between
+nodes. Continue with "leasehold pki node" for each node.
 
-To set up a new cluster, use "leasehold init" instead: it also creates the certificates and configuration of the nodes.
+To set up a new cluster, use "leasehold init" instead: it also creates the
+certificates and configuration of the nodes.
 
---force replaces the CAs with new ones, which existing nodes and clients do not trust. To replace the CAs of a running cluster, use
-"leasehold pki rotate".`,
+--force replaces the CAs with new ones, which existing nodes and clients do not
+trust. To replace the CAs of a running cluster, use "leasehold pki rotate".`,
 		Example: `  # Create the CAs in ./pki
   leasehold pki init`,
 		Args: cobra.NoArgs,

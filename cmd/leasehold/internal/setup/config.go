@@ -18,7 +18,8 @@ func ConfigCommand(check func(settingsFile string, warnings io.Writer) error) *c
 	command := &cobra.Command{
 		Use:   "config",
 		Short: "Change the settings and permissions of all nodes",
-		Long: `The directory that "leasehold init" created contains the settings of the whole cluster:
+		Long: `The directory that "leasehold init" created contains the settings of the whole
+cluster:
 
   pki/config/serve.yaml            settings of all nodes
   pki/config/rights/               RBAC manifests
@@ -27,7 +28,8 @@ func ConfigCommand(check func(settingsFile string, warnings io.Writer) error) *c
   pki/config/proxy.env             extra flags for the proxy on each host
   pki/config/ID/                   the same files, as overrides for one node
 
-To change them, edit the files, and run "leasehold config deliver". For hosts without ssh, see "leasehold config bundle --help".`,
+To change them, edit the files, and run "leasehold config deliver". For hosts
+without ssh, see "leasehold config bundle --help".`,
 		Example: `  # Install a change on all hosts
   leasehold config deliver`,
 		Args: cobra.NoArgs,
@@ -41,11 +43,13 @@ func configBundleCommand(check bundle.Checker) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "bundle [BUNDLE]...",
 		Short: "Write a configuration archive (bundle) for each host",
-		Long: `Validate the settings in --dir, and write HOST.bundle for each host with its current settings, permissions and certificates. The
-command does not contact the hosts. Use it for hosts without ssh: copy each bundle to its host, and run "leasehold config install" there.
+		Long: `Validate the settings in --dir, and write HOST.bundle for each host with its
+current settings, permissions and certificates. The command does not contact the
+hosts. Use it for hosts without ssh: copy each bundle to its host, and run
+"leasehold config install" there.
 
-The command also writes the script deliver.sh in --dir. The script passes its arguments to "leasehold config deliver", and then runs
-"leasehold status".
+The command also writes the script deliver.sh in --dir. The script passes its
+arguments to "leasehold config deliver", and then runs "leasehold status".
 
 To rewrite only some bundles, name them as arguments.`,
 		Example: `  # Write the bundles of all hosts
@@ -61,18 +65,23 @@ func configDeliverCommand(check bundle.Checker) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "deliver [BUNDLE]...",
 		Short: "Validate and install the configuration on all hosts",
-		Long: `Copy the configuration in --dir to all hosts, over scp and ssh. The command checks the change on every host, prints it, and then installs it
-on one host at a time. A host counts as updated only after it confirms that it has the new files.
+		Long: `Copy the configuration in --dir to all hosts, over scp and ssh. The command
+checks the change on every host, prints it, and then installs it on one host at
+a time. A host counts as updated only after it confirms that it has the new
+files.
 
-If you have changed the list of nodes with "leasehold init", this command also starts the new nodes and removes the old ones. After
-"leasehold config adopt", it imports the edits made on the hosts.
+If you have changed the list of nodes with "leasehold init", this command also
+starts the new nodes and removes the old ones. After "leasehold config adopt",
+it imports the edits made on the hosts.
 
 To update only one host, pass its BUNDLE, such as host1.tar.
 
-If any host rejects the change, no host gets it, except for new certificate revocations. If a host is unreachable, the others still get
-the whole change. In both cases the command fails, and is safe to rerun.
+If any host rejects the change, no host gets it, except for new certificate
+revocations. If a host is unreachable, the others still get the whole change. In
+both cases the command fails, and is safe to rerun.
 
-On a terminal, the command asks for confirmation if the change removes a permission.`,
+On a terminal, the command asks for confirmation if the change removes a
+permission.`,
 		Example: `  # Preview a change, and then install it
   leasehold config deliver --dry-run
   leasehold config deliver
@@ -100,14 +109,18 @@ func configAdoptCommand(check bundle.Checker) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "adopt [EXPORT]...",
 		Short: "Import edits made on the hosts into the pki directory",
-		Long: `Update --dir with the settings, RBAC files, tokens and OIDC configuration that were edited on the hosts. Run it after any edit on a host.
-If v0.4.0 or earlier created the cluster, also run it once after upgrading.
+		Long: `Update --dir with the settings, RBAC files, tokens and OIDC configuration that
+were edited on the hosts. Run it after any edit on a host. If v0.4.0 or earlier
+created the cluster, also run it once after upgrading.
 
-Without arguments, the command only schedules the import, by writing deliver.sh in --dir. The next "leasehold config deliver" then fetches
-each host's files, imports them, and delivers the result. To cancel the import, delete deliver.sh.
+Without arguments, the command only schedules the import, by writing deliver.sh
+in --dir. The next "leasehold config deliver" then fetches each host's files,
+imports them, and delivers the result. To cancel the import, delete deliver.sh.
 
-If a majority of the hosts have the same value for a setting, it becomes the shared value. Other values become per-node overrides. Nothing is imported
-if permissions or credentials differ between hosts, or if an edit conflicts with a change in --dir. In that case, choose a version with --prefer.`,
+If a majority of the hosts have the same value for a setting, it becomes the
+shared value. Other values become per-node overrides. Nothing is imported if
+permissions or credentials differ between hosts, or if an edit conflicts with a
+change in --dir. In that case, choose a version with --prefer.`,
 		Example: `  # Import the edits from all hosts
   leasehold config adopt
   leasehold config deliver`,
@@ -124,11 +137,15 @@ func pkiBundleCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "bundle ID",
 		Short: "Re-create a node's installation archive (HOST.tar)",
-		Long: `Re-create a node's bundle (HOST.tar) from the current certificates and settings in --dir, and print the commands that install it and
-start the node. The node must have been created by "leasehold init". The IDs of the nodes are in cluster.yaml in --dir.
+		Long: `Re-create a node's bundle (HOST.tar) from the current certificates and settings
+in --dir, and print the commands that install it and start the node. The node
+must have been created by "leasehold init". The IDs of the nodes are in
+cluster.yaml in --dir.
 
-Use this command for a node that has never started, or that has lost its configuration but still has its data. If the data is lost, for
-example because the host was reinstalled, use "leasehold init --join HOST --replace ID". To update running nodes, use "leasehold config deliver".`,
+Use this command for a node that has never started, or that has lost its
+configuration but still has its data. If the data is lost, for example because
+the host was reinstalled, use "leasehold init --join HOST --replace ID". To
+update running nodes, use "leasehold config deliver".`,
 		Example: `  # Re-create the bundle of n2
   leasehold pki bundle n2`,
 		Args: cobra.ExactArgs(1),

@@ -14,27 +14,35 @@ func InitCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "init [USER@]HOST[:PORT]...",
 		Short: "Create a cluster, or add, replace or remove a node",
-		Long: `Generate the certificates and configuration of a new cluster. Specify 3 or 5 hosts. Then run "leasehold config deliver" to install
-the files and start the nodes. init itself only writes these local files:
+		Long: `Generate the certificates and configuration of a new cluster. Specify 3 or 5
+hosts. Then run "leasehold config deliver" to install the files and start the
+nodes. init itself only writes these local files:
 
   admin.kubeconfig  credentials of an administrator with all permissions
   pki/              CA keys, node list and settings; keep it safe and secret
   HOST.tar          the files of one host, for an installation without ssh
 
-By default, each host needs sudo and the leasehold package (.deb or .rpm). With --no-package it needs only the leasehold binary in PATH, and
-any user can run the node. A node listens for clients on PORT (default 7443) and for its peers on PORT+100. USER is the ssh user.
+By default, each host needs sudo and the leasehold package (.deb or .rpm). With
+--no-package it needs only the leasehold binary in PATH, and any user can run
+the node. A node listens for clients on PORT (default 7443) and for its peers on
+PORT+100. USER is the ssh user.
 
-To change the membership, run one of these in the same directory, and then "leasehold config deliver". NODE is a node ID or a host:
+To change the membership, run one of these in the same directory, and then
+"leasehold config deliver". NODE is a node ID or a host:
 
   leasehold init --join HOST                  add a node
-  leasehold init --join HOST --replace NODE   replace NODE with a new node on HOST
+  leasehold init --join HOST --replace NODE replace NODE with a new node on HOST
   leasehold init --remove NODE                remove a node
 
-A majority of the nodes must be running; otherwise see "leasehold recover". init rewrites the kubeconfigs and lists those to copy to the
-clients. "leasehold config deliver" revokes a removed node's certificates. In a single-node cluster, --replace prints how to restore a backup.
+A majority of the nodes must be running; otherwise see "leasehold recover". init
+rewrites the kubeconfigs and lists those to copy to the clients. "leasehold
+config deliver" revokes a removed node's certificates. In a single-node cluster,
+--replace prints how to restore a backup.
 
-If pki/ is lost and has no backup, rerun init with --adopt and its original --dir, --name, --no-package and --kubeadm. List only the hosts that are up.
-"leasehold config deliver" then rebuilds pki/ from the hosts, without the CA keys. Afterwards, replace the CAs with "leasehold pki rotate start --lost-keys".`,
+If pki/ is lost and has no backup, rerun init with --adopt and its original
+--dir, --name, --no-package and --kubeadm. List only the hosts that are up.
+"leasehold config deliver" then rebuilds pki/ from the hosts, without the CA
+keys. Afterwards, replace the CAs with "leasehold pki rotate start --lost-keys".`,
 		Example: `  # Create a cluster on three hosts that have the .deb or .rpm package installed
   leasehold init root@host1 root@host2 root@host3
   leasehold config deliver

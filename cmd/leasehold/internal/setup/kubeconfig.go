@@ -34,23 +34,31 @@ func KubeconfigCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "kubeconfig --user NAME [--lock [NAMESPACE/]LEASE]...",
 		Short: "Create or renew the kubeconfig of a client",
-		Long: `Write NAME.kubeconfig with a new client certificate. Run this command where you ran "leasehold init", or specify --dir, and then
-copy the file to the client. To get a certificate and key as separate files, use "leasehold pki user" instead.
+		Long: `Write NAME.kubeconfig with a new client certificate. Run this command where you
+ran "leasehold init", or specify --dir, and then copy the file to the client. To
+get a certificate and key as separate files, use "leasehold pki user" instead.
 
---lock names a Lease that the client may hold; pass the same name to "leasehold lock". Use one Lease for each job. The client is
-denied access to all other Leases. The permission is stored in the certificate, so the nodes need no change.
+--lock names a Lease that the client may hold; pass the same name to "leasehold
+lock". Use one Lease for each job. The client is denied access to all other
+Leases. The permission is stored in the certificate, so the nodes need no
+change.
 
-leasehold commands, and Go programs that use leaselock.LoadConfig, fail over between the nodes by themselves. For any other client, add
---local-proxy, and run the printed command on the client's machine to start the proxy.
+leasehold commands, and Go programs that use leaselock.LoadConfig, fail over
+between the nodes by themselves. For any other client, add --local-proxy, and
+run the printed command on the client's machine to start the proxy.
 
-The certificate expires after one year by default. To renew it, run the command with --user and --force. This also updates the file's list
-of nodes. It keeps the previous --lock, --group, --namespace and --local-proxy, even if you have moved the file. If the user was revoked,
-specify --lock or --group again.
+The certificate expires after one year by default. To renew it, run the command
+with --user and --force. This also updates the file's list of nodes. It keeps
+the previous --lock, --group, --namespace and --local-proxy, even if you have
+moved the file. If the user was revoked, specify --lock or --group again.
 
-A running "leasehold lock" reloads the file, so replace it atomically: copy the new file next to the old one, and then rename it.
+A running "leasehold lock" reloads the file, so replace it atomically: copy the
+new file next to the old one, and then rename it.
 
-The servers are those that init recorded in --dir, unless you specify --server. The current context, "cluster", points to the load
-balancer or the first server. Each node also has its own context, such as node-2 for n2, which leasehold commands use to fail over.`,
+The servers are those that init recorded in --dir, unless you specify --server.
+The current context, "cluster", points to the load balancer or the first server.
+Each node also has its own context, such as node-2 for n2, which leasehold
+commands use to fail over.`,
 		Example: `  # Create backup.kubeconfig for a job that runs under "leasehold lock backup"
   leasehold kubeconfig --user backup --lock backup
 

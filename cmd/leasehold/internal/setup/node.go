@@ -24,12 +24,16 @@ func pkiNodeCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "node --id ID [--name HOST]...",
 		Short: "Create or renew the certificates of one node",
-		Long: `Create the server and peer certificates of one node, with their keys and the CA certificates, in a directory that you copy to its
-host. A new node needs a --name for every name and address that clients use to reach it, including that of the load balancer.
+		Long: `Create the server and peer certificates of one node, with their keys and the CA
+certificates, in a directory that you copy to its host. A new node needs a
+--name for every name and address that clients use to reach it, including that
+of the load balancer.
 
-With --force, the command renews the certificates and keeps their names. The node reloads the files without a restart.
+With --force, the command renews the certificates and keeps their names. The
+node reloads the files without a restart.
 
-If "leasehold init" created the cluster, use "leasehold pki renew" to renew all nodes, and "leasehold init --join" to add one.`,
+If "leasehold init" created the cluster, use "leasehold pki renew" to renew all
+nodes, and "leasehold init --join" to add one.`,
 		Example: `  # Create the certificates of n1 in pki/n1
   leasehold pki node --id n1 --name host1 --name leases.example.org
 

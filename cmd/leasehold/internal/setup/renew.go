@@ -16,23 +16,31 @@ func pkiRenewCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "renew",
 		Short: "Renew the certificates of all nodes, or of clients",
-		Long: `Renew admin.kubeconfig and the certificates of all nodes that "leasehold init" created. Each node has a server certificate, a peer
-certificate and, with kubeadm, a certificate for its etcd port.
+		Long: `Renew admin.kubeconfig and the certificates of all nodes that "leasehold init"
+created. Each node has a server certificate, a peer certificate and, with
+kubeadm, a certificate for its etcd port.
 
-Run this command in the directory where you ran init, and then run "leasehold config deliver".
+Run this command in the directory where you ran init, and then run "leasehold
+config deliver".
 
-The certificates have the same names and validity period as before, and the nodes reload them without a restart. For hosts without ssh, the
-new files are in HOST-renewed.tar.
+The certificates have the same names and validity period as before, and the
+nodes reload them without a restart. For hosts without ssh, the new files are in
+HOST-renewed.tar.
 
 A certificate is due for renewal in the last third of its validity period.
 
---clients renews the client certificates that are due or expired: kubeconfigs and the files of "leasehold pki user". It skips revoked and
-replaced certificates. It also re-creates missing files, updates the node list in all kubeconfigs, and prints which files to copy to the clients.
+--clients renews the client certificates that are due or expired: kubeconfigs
+and the files of "leasehold pki user". It skips revoked and replaced
+certificates. It also re-creates missing files, updates the node list in all
+kubeconfigs, and prints which files to copy to the clients.
 
---if-due renews only when a node or admin certificate is due. If it renews node certificates, it writes the script renew.sh. Run that
-instead of "leasehold config deliver": it installs the certificates on the hosts, changes no settings, and deletes itself on success.
+--if-due renews only when a node or admin certificate is due. If it renews node
+certificates, it writes the script renew.sh. Run that instead of "leasehold
+config deliver": it installs the certificates on the hosts, changes no settings,
+and deletes itself on success.
 
-To renew one node or change its names, use "leasehold pki node --force". To renew one client, use "leasehold kubeconfig --force".`,
+To renew one node or change its names, use "leasehold pki node --force". To
+renew one client, use "leasehold kubeconfig --force".`,
 		Example: `  # Renew all nodes
   leasehold pki renew
   leasehold config deliver

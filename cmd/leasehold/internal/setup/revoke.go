@@ -12,11 +12,15 @@ func pkiRevokeCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "revoke [--user NAME] [FINGERPRINT | FILE]...",
 		Short: "Revoke certificates",
-		Long: `Revoke all existing certificates of a user, or individual certificates. Specify a certificate by its SHA-256 fingerprint, from the audit
-log or "leasehold pki list", or by a kubeconfig or PEM file that contains it. Certificates that you issue afterwards are valid.
+		Long: `Revoke all existing certificates of a user, or individual certificates. Specify
+a certificate by its SHA-256 fingerprint, from the audit log or "leasehold pki
+list", or by a kubeconfig or PEM file that contains it. Certificates that you
+issue afterwards are valid.
 
-The command updates the revocation list, revoked.txt in --dir. "leasehold config deliver" installs the list on the nodes, without a restart.
-To revoke the certificates of a node, use "leasehold init --remove" or "leasehold init --replace".`,
+The command updates the revocation list, revoked.txt in --dir. "leasehold config
+deliver" installs the list on the nodes, without a restart. To revoke the
+certificates of a node, use "leasehold init --remove" or "leasehold init
+--replace".`,
 		Example: `  # Revoke the certificates of alice
   leasehold pki revoke --user alice
   leasehold config deliver
@@ -38,10 +42,13 @@ func pkiListCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "list",
 		Short: "List the issued certificates",
-		Long: `List the client and peer certificates that are recorded in --dir, oldest first. An expired certificate is listed until it is replaced or
-revoked. A certificate issued by v0.4.0 or earlier is listed only if it is in --dir, or in a kubeconfig in the working directory.
+		Long: `List the client and peer certificates that are recorded in --dir, oldest first.
+An expired certificate is listed until it is replaced or revoked. A certificate
+issued by v0.4.0 or earlier is listed only if it is in --dir, or in a kubeconfig
+in the working directory.
 
-STATUS is valid, expired, revoked, or old-ca (signed by a CA that "leasehold pki rotate" has replaced).`,
+STATUS is valid, expired, revoked, or old-ca (signed by a CA that "leasehold pki
+rotate" has replaced).`,
 		Example: `  # List the certificates
   leasehold pki list`,
 		Args: cobra.NoArgs,

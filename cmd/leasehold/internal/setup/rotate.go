@@ -13,21 +13,28 @@ func pkiRotateCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "rotate start|switch|finish",
 		Short: "Replace the CAs and all certificates",
-		Long: `Replace the CA, the peer CA and all certificates of a cluster that "leasehold init" created, without a restart. Run the phases in order:
+		Long: `Replace the CA, the peer CA and all certificates of a cluster that "leasehold
+init" created, without a restart. Run the phases in order:
 
   start    creates the new CAs; nodes and clients trust the old and the new ones
   switch   nodes and clients get certificates from the new CAs
   finish   nodes and clients stop trusting the old CAs
 
-After each phase, copy the files that it lists to the clients, and run "leasehold config deliver". The next phase checks that the nodes
-are up to date. "finish" also fails while an active client uses the old CA. It only warns about idle ones.
+After each phase, copy the files that it lists to the clients, and run
+"leasehold config deliver". The next phase checks that the nodes are up to date.
+"finish" also fails while an active client uses the old CA. It only warns about
+idle ones.
 
-A client's new certificate has the same name, groups and expiry date. Revoked certificates are not replaced.
+A client's new certificate has the same name, groups and expiry date. Revoked
+certificates are not replaced.
 
-To rotate to your own CAs, pass --ca-cert and --peer-ca-cert to "start", which copies the CAs to --dir.
+To rotate to your own CAs, pass --ca-cert and --peer-ca-cert to "start", which
+copies the CAs to --dir.
 
-If the keys of the current CAs are lost, add --lost-keys to "start". The new CA then signs the client certificates from this phase on. Give
-each client a new kubeconfig before "switch". If all of --dir is lost, first rebuild it with "leasehold init --adopt".`,
+If the keys of the current CAs are lost, add --lost-keys to "start". The new CA
+then signs the client certificates from this phase on. Give each client a new
+kubeconfig before "switch". If all of --dir is lost, first rebuild it with
+"leasehold init --adopt".`,
 		Example: `  # Run the first phase
   leasehold pki rotate start
   leasehold config deliver`,

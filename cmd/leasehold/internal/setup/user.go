@@ -25,10 +25,12 @@ func pkiUserCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "user --user NAME [--group GROUP]...",
 		Short: "Create or renew a client certificate as PEM files",
-		Long: `Create a client certificate and its key as separate PEM files, for clients such as curl or Prometheus. With --force, the command
-renews the certificate and keeps its groups.
+		Long: `Create a client certificate and its key as separate PEM files, for clients such
+as curl or Prometheus. With --force, the command renews the certificate and
+keeps its groups.
 
-For leasehold commands, kubectl and Kubernetes client libraries, use "leasehold kubeconfig" instead.`,
+For leasehold commands, kubectl and Kubernetes client libraries, use "leasehold
+kubeconfig" instead.`,
 		Example: `  # Create pki/users/alice.crt and pki/users/alice.key
   leasehold pki user --user alice --group sre
 

@@ -21,20 +21,31 @@ func Command(node NodeFlags) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "status",
 		Short: "Show the health of the cluster and of each node",
-		Long: `Show whether the cluster is healthy, what needs attention, and the role, term, revision, lag and readiness of each node.
-"leasehold status" and "leasehold cluster status" are the same command.
+		Long: `Show whether the cluster is healthy, what needs attention, and the role, term,
+revision, lag and readiness of each node. "leasehold status" and "leasehold
+cluster status" are the same command.
 
-In the table, REVISION is the node's latest resourceVersion, APPLIED is the last Raft log entry that it has applied, and LAG is the number of committed entries that it has yet to apply.
+In the table, REVISION is the node's latest resourceVersion, APPLIED is the last
+Raft log entry that it has applied, and LAG is the number of committed entries
+that it has yet to apply.
 
-The command queries the nodes in the kubeconfig's node-* contexts. If there are none, it uses the current context. --context selects one cluster's nodes. The user must be an administrator or have the role leasehold:operator.
+The command queries the nodes in the kubeconfig's node-* contexts. If there are
+none, it uses the current context. --context selects one cluster's nodes. The
+user must be an administrator or have the role leasehold:operator.
 
-On a node's host, --data-dir or --config gets the status of all members through the local node. This needs no kubeconfig, and works for root and for the user that runs the server. On a control plane host with the static Pod, no flags are needed.
+On a node's host, --data-dir or --config gets the status of all members through
+the local node. This needs no kubeconfig, and works for root and for the user
+that runs the server. On a control plane host with the static Pod, no flags are
+needed.
 
-The exit status is 1 if the cluster is not serving clients, if nodes belong to different clusters, or if their logs or data conflict.
-Otherwise it is 0, even with warnings or a node down. Without a quorum, the output names the node to recover from.
+The exit status is 1 if the cluster is not serving clients, if nodes belong to
+different clusters, or if their logs or data conflict. Otherwise it is 0, even
+with warnings or a node down. Without a quorum, the output names the node to
+recover from.
 
-With --wait, nothing is printed until all nodes are ready. If the time runs out first, the last result is printed and the
-exit status is 1. If any node has an OIDC issuer's signing keys, --wait also waits for the other nodes to fetch them.`,
+With --wait, nothing is printed until all nodes are ready. If the time runs out
+first, the last result is printed and the exit status is 1. If any node has an
+OIDC issuer's signing keys, --wait also waits for the other nodes to fetch them.`,
 		Example: `  # Check the cluster
   leasehold status --kubeconfig admin.kubeconfig
 

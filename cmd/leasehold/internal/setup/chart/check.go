@@ -52,8 +52,10 @@ func checkCommand(node NodeCheck) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "check",
 		Short: "Check that a Helm upgrade or rollback keeps the quorum",
-		Long: `Check a Helm upgrade or rollback. The check fails if the change would prevent the nodes from starting, lose quorum, or skip a requested restore.
-If the check passes and the change deletes Pods, the command also removes their nodes from the Leasehold cluster.`,
+		Long: `Check a Helm upgrade or rollback. The check fails if the change would prevent
+the nodes from starting, lose quorum, or skip a requested restore. If the check
+passes and the change deletes Pods, the command also removes their nodes from
+the Leasehold cluster.`,
 		Example: `  # Prepare a change to three replicas
   leasehold chart check -n locks --name leasehold --selector app=leasehold \
     --domain leasehold-peers.locks.svc.cluster.local --ca-dir /etc/leasehold \

@@ -26,9 +26,10 @@ import (
 // Command returns the command chart. snapshot is a new instance of the command with that name.
 func Command(node NodeCheck, snapshot *cobra.Command) *cobra.Command {
 	command := &cobra.Command{
-		Use:     "chart",
-		Short:   "Run a Job of the Helm chart",
-		Long:    "The Helm chart runs these commands in its Jobs. You do not need to run them yourself.",
+		Use:   "chart",
+		Short: "Run a Job of the Helm chart",
+		Long: `The Helm chart runs these commands in its Jobs. You do not need to run them
+yourself.`,
 		Example: backupExample,
 	}
 	command.AddCommand(checkCommand(node), backupCommand(), deliverCommand(), restoreCommand(snapshot), revokeCommand())
@@ -41,9 +42,10 @@ const backupExample = `  # Save a backup with the kubeconfig in KUBECONFIG
 func backupCommand() *cobra.Command {
 	var config backups.Config
 	command := &cobra.Command{
-		Use:     "backup",
-		Short:   "Save a backup and delete the oldest backups",
-		Long:    "Save a backup, delete the oldest backups of the same cluster, and list all backups in the directory.",
+		Use:   "backup",
+		Short: "Save a backup and delete the oldest backups",
+		Long: `Save a backup, delete the oldest backups of the same cluster, and list all
+backups in the directory.`,
 		Example: backupExample,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -89,8 +91,9 @@ func restoreCommand(snapshot *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use:   "restore FILE DATA-DIR ID INITIAL-CLUSTER",
 		Short: "Restore a backup into the first Pod's volume",
-		Long: `Restore a backup, as "leasehold snapshot restore" does. If DATA-DIR holds an earlier restore, it is overwritten only if no node has used it yet.
-If FILE does not exist, the error lists the files in its directory.`,
+		Long: `Restore a backup, as "leasehold snapshot restore" does. If DATA-DIR holds an
+earlier restore, it is overwritten only if no node has used it yet. If FILE does
+not exist, the error lists the files in its directory.`,
 		Example: `  # Prepare the volume of a single node
   leasehold chart restore /backup/leases.backup /var/lib/leasehold n0 n0=n0:7543`,
 		Args: cobra.ExactArgs(4),

@@ -26,7 +26,9 @@ func deliverCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "deliver SOURCE-NAMESPACE NAMESPACE/SECRET...",
 		Short: "Copy Secrets to other namespaces",
-		Long:  "Copy Secrets from SOURCE-NAMESPACE into existing Secrets of the same name in other namespaces, using the Pod's service account. --kubeconfig-text also adds a kubeconfig to each Secret.",
+		Long: `Copy Secrets from SOURCE-NAMESPACE into existing Secrets of the same name in
+other namespaces, using the Pod's service account. --kubeconfig-text also adds a
+kubeconfig to each Secret.`,
 		Example: `  # Update a user's Secret in the namespace team-a
   leasehold chart deliver leasehold team-a/leasehold-user-app`,
 		Args: cobra.MinimumNArgs(2),

@@ -22,7 +22,8 @@ func revokeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "revoke NAMESPACE SECRET [LINE...]",
 		Short: "Add lines to the revocation list in a Secret",
-		Long:  "Add lines to the revocation list in a Secret, which is created if necessary. Lines are never removed, so \"helm rollback\" does not undo a revocation.",
+		Long: `Add lines to the revocation list in a Secret, which is created if necessary.
+Lines are never removed, so "helm rollback" does not undo a revocation.`,
 		Example: `  # Revoke all certificates of a user
   leasehold chart revoke leasehold leasehold-revoked "user app"`,
 		Args: cobra.MinimumNArgs(2),

@@ -30,13 +30,17 @@ func SecretsCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "secrets -n NAMESPACE --id ID... --name HOST...",
 		Short: "Create and renew certificates in Kubernetes Secrets",
-		Long: `Create and renew all certificates of a cluster in Kubernetes Secrets. The Helm chart runs this command in a Job.
+		Long: `Create and renew all certificates of a cluster in Kubernetes Secrets. The Helm
+chart runs this command in a Job.
 
-The Secrets are PREFIX-ca and PREFIX-peer-ca (the CAs), PREFIX-server, ID-peer and PREFIX-user-USER, each with the keys tls.crt,
-tls.key and ca.crt. A certificate is renewed in the last third of its validity period, or if its names, groups or CA have changed.
-CAs are never replaced, and nothing is deleted. If the command fails, it is safe to run it again.
+The Secrets are PREFIX-ca and PREFIX-peer-ca (the CAs), PREFIX-server, ID-peer
+and PREFIX-user-USER, each with the keys tls.crt, tls.key and ca.crt. A
+certificate is renewed in the last third of its validity period, or if its
+names, groups or CA have changed. CAs are never replaced, and nothing is
+deleted. If the command fails, it is safe to run it again.
 
-Outside a Pod, --kubeconfig is required. KUBECONFIG and ~/.kube/config are not used.`,
+Outside a Pod, --kubeconfig is required. KUBECONFIG and ~/.kube/config are not
+used.`,
 		Example: `  # Create or renew the Secrets of three nodes and an administrator
   leasehold pki secrets --kubeconfig ~/.kube/config -n locks --id n1,n2,n3 \
     --name leasehold.locks.svc --user admin=system:masters`,

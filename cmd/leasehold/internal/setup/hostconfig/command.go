@@ -25,14 +25,18 @@ func InstallCommand(checks Checks) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "install BUNDLE",
 		Short: "Install a configuration archive (bundle) on this host",
-		Long: `Validate a bundle and install its files on this host, in /etc (or in the working directory, after "leasehold init --no-package").
-"leasehold config deliver" runs this command on each host. The output says if a service needs a restart.
+		Long: `Validate a bundle and install its files on this host, in /etc (or in the working
+directory, after "leasehold init --no-package"). "leasehold config deliver" runs
+this command on each host. The output says if a service needs a restart.
 
 Without --force, the command changes nothing if:
 
-  - the node or a proxy, running as its service user, would fail to start with the new files;
-  - a file was edited on this host, and "leasehold config adopt" has not imported the edit;
-  - the bundle is older than the installed one, or is from an outdated copy of the pki directory;
+  - the node or a proxy, running as its service user, would fail to start with
+    the new files;
+  - a file was edited on this host, and "leasehold config adopt" has not
+    imported the edit;
+  - the bundle is older than the installed one, or is from an outdated copy of
+    the pki directory;
   - the bundle lacks one of the host's certificate revocations;
   - the bundle is for another node or cluster;
   - the bundle changes data-dir to a directory without the node's data;
@@ -74,8 +78,10 @@ func ExportCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "export [DIRECTORY]",
 		Short: "Print this host's configuration as JSON",
-		Long: `Print the configuration of this host's node as JSON, including its keys and tokens. "leasehold config adopt" takes this output as its
-input. For a node that was set up with --no-package, specify the node's directory, such as leasehold-n1.`,
+		Long: `Print the configuration of this host's node as JSON, including its keys and
+tokens. "leasehold config adopt" takes this output as its input. For a node that
+was set up with --no-package, specify the node's directory, such as
+leasehold-n1.`,
 		Example: `  # Export the files in /etc/leasehold and /etc/leasehold-proxy
   sudo leasehold config export >host1.leasehold-export`,
 		Args: cobra.MaximumNArgs(1),
