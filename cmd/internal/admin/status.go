@@ -69,8 +69,7 @@ type NodeStatus struct {
 	ReplacedFiles []string `json:"replacedFiles,omitempty"`
 	// IssuerProblems are the JWT issuers whose keys are missing or could not be refreshed.
 	IssuerProblems []IssuerProblem `json:"issuerProblems,omitempty"`
-	// Reloaded is a time before which every change of a reloadable file is either in use or among Unusable. Versions without
-	// --revocation-file do not report it.
+	// Reloaded is a time before which every change of a reloadable file is either in use or among Unusable.
 	Reloaded time.Time `json:"reloaded,omitzero"`
 	// PendingKeys are the keys of ConfigFile whose values differ from those that the node runs with.
 	PendingKeys []string `json:"pendingKeys,omitempty"`
