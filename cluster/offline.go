@@ -6,9 +6,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/leasehold/leasehold/cluster/backup"
 	"github.com/leasehold/leasehold/cluster/internal/datadir"
-	"github.com/leasehold/leasehold/fsm"
 )
 
 var (
@@ -33,16 +31,6 @@ func InUse(dir string) (bool, error) { return datadir.InUse(dir) }
 // IncarnationOf returns the incarnation (the random ID) of a data directory that contains data.
 func IncarnationOf(dir string) (string, error) { return datadir.IncarnationOf(dir) }
 
-// Restore prepares the data directory of a node that will bootstrap a new cluster with the given state and first revision. That revision must be higher
-// than any that a client of the former cluster may have seen. The node must be the initial member with the lowest ID; the other members
-// start empty. The directory must be missing or empty, and is unchanged after an error.
-func Restore(dir, id string, initial map[string]string, state *fsm.State, revision uint64, manifest backup.Manifest) error {
-	if err := checkIsBootstrapMember(id, initial); err != nil {
-		return err
-	}
-	return datadir.Restore(dir, recoveryOrigin{}.storeIn(state, revision), revision, manifest)
-}
-
 func checkIsBootstrapMember(id string, initial map[string]string) error {
 	if _, ok := initial[id]; !ok {
 		return fmt.Errorf("node %q is not among the initial members", id)
@@ -51,13 +39,6 @@ func checkIsBootstrapMember(id string, initial map[string]string) error {
 		return fmt.Errorf("only %s forms the cluster, because it is the initial member with the lowest ID. Restore on %[1]s, and start %[2]s with an empty data directory", lowest, id)
 	}
 	return nil
-}
-
-// Salvage returns the state in a stopped node's data directory: its latest snapshot plus all later log entries. The newest of those entries may be uncommitted.
-// Salvage leaves everything that the node needs unchanged. Errors name the file that is corrupt or missing.
-func Salvage(dir string, logger hclog.Logger) (*fsm.State, error) {
-	data, err := datadir.Salvage(dir, logger)
-	return data.State, err
 }
 
 type repair = datadir.Repair // lets Repair embed the type without exporting the field

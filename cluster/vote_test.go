@@ -30,7 +30,7 @@ func newVoter(t *testing.T, stable raft.StableStore) *voter {
 		{Index: 2, Term: 2, Type: raft.LogNoop},
 		{Index: 3, Term: 2, Type: raft.LogNoop},
 	}))
-	stores, err := raftstore.Guard(log, stable, raft.NewInmemSnapshotStore(), "memory", nil, func(err error) { t.Error(err) })
+	stores, err := raftstore.Options{}.Guard(log, stable, raft.NewInmemSnapshotStore(), "memory", nil, func(err error) { t.Error(err) })
 	require.NoError(t, err)
 	config := trioConfig("v")
 	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = 1e12, 1e12, 1e12 // it never stands for election itself

@@ -15,7 +15,7 @@ import (
 
 func openStores(t testing.TB, dir string) *raftstore.Stores {
 	t.Helper()
-	s, err := raftstore.Open(dir, nil, func(err error) { t.Error(err) }, hclog.NewNullLogger())
+	s, err := raftstore.Options{}.Open(dir, nil, func(err error) { t.Error(err) }, hclog.NewNullLogger())
 	require.NoError(t, err)
 	return s
 }

@@ -36,7 +36,7 @@ func TestSalvageLeavesOutEntriesThatConflictWithTheSnapshot(t *testing.T) {
 		entry(2, 2, fsm.Command{Op: fsm.OpCreate, Seq: 1, Key: key, UID: "u", Object: []byte("first")}),
 	}
 	dir := t.TempDir()
-	stores, err := raftstore.Open(dir, nil, func(err error) { t.Error(err) }, hclog.NewNullLogger())
+	stores, err := raftstore.Options{}.Open(dir, nil, func(err error) { t.Error(err) }, hclog.NewNullLogger())
 	require.NoError(t, err)
 	require.NoError(t, stores.Stable.SetUint64([]byte(raftstore.KeyCurrentTerm), 3))
 	require.NoError(t, stores.Log.StoreLogs(append(shared,

@@ -85,7 +85,7 @@ func TestAnInstalledSnapshotReplacesAnEntryThatWasStillBeingWritten(t *testing.T
 	synctest.Test(t, func(t *testing.T) {
 		inner := raft.NewInmemStore()
 		require.NoError(t, inner.StoreLog(&raft.Log{Index: 4, Term: 2}))
-		stores, err := Guard(lateWrite{inner}, inner, raft.NewInmemSnapshotStore(), "memory", nil, func(err error) { t.Error(err) })
+		stores, err := Options{}.Guard(lateWrite{inner}, inner, raft.NewInmemSnapshotStore(), "memory", nil, func(err error) { t.Error(err) })
 		require.NoError(t, err)
 		leads := true
 		log := &BackgroundLog{LogStore: stores.Log, LeadsOthers: func() bool { return leads }}

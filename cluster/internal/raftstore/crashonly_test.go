@@ -75,7 +75,7 @@ func TestAnyStoreErrorEndsTheProcess(t *testing.T) {
 
 func TestAnAnswerIsNotAStoreError(t *testing.T) {
 	store := raft.NewInmemStore()
-	guarded, err := Guard(store, store, raft.NewInmemSnapshotStore(), "memory", nil, func(err error) { t.Error(err) })
+	guarded, err := Options{}.Guard(store, store, raft.NewInmemSnapshotStore(), "memory", nil, func(err error) { t.Error(err) })
 	require.NoError(t, err)
 	require.ErrorIs(t, guarded.Log.GetLog(7, &raft.Log{}), raft.ErrLogNotFound)
 	_, err = guarded.Stable.Get([]byte("nothing"))

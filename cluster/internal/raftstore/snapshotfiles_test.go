@@ -95,7 +95,7 @@ func (s *failingSnapshots) Cancel() error                       { return nil }
 func TestASnapshotThatFailsAtAnyStepCanBeRetried(t *testing.T) {
 	for _, step := range []string{"create", "write", "close"} {
 		log, snapshots := raft.NewInmemStore(), &failingSnapshots{step: step}
-		s, err := Guard(log, log, snapshots, "memory", nil, func(err error) { t.Fatal(err) })
+		s, err := Options{}.Guard(log, log, snapshots, "memory", nil, func(err error) { t.Fatal(err) })
 		require.NoError(t, err)
 		var failed []bool
 		s.SnapshotDone = func(err error) { failed = append(failed, err != nil) }
@@ -114,7 +114,7 @@ func TestASnapshotThatFailsAtAnyStepCanBeRetried(t *testing.T) {
 
 func TestAnErrorAfterASnapshotWasPublishedIsFatal(t *testing.T) {
 	log, snapshots, fatal := raft.NewInmemStore(), &failingSnapshots{step: "close"}, make(chan error, 1)
-	s, err := Guard(log, log, snapshots, "memory", nil, func(err error) { fatal <- err })
+	s, err := Options{}.Guard(log, log, snapshots, "memory", nil, func(err error) { fatal <- err })
 	require.NoError(t, err)
 	snapshots.listed = []*raft.SnapshotMeta{{ID: snapshots.ID()}}
 	go func() {

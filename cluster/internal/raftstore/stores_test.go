@@ -15,7 +15,7 @@ import (
 )
 
 func openTestStores(t testing.TB, dir string) (*Stores, error) {
-	return Open(dir, nil, func(err error) { t.Error(err) }, hclog.NewNullLogger())
+	return Options{}.Open(dir, nil, func(err error) { t.Error(err) }, hclog.NewNullLogger())
 }
 
 func mustOpenStores(t testing.TB, dir string) *Stores {
@@ -190,7 +190,7 @@ func TestADamagedSnapshotEndsTheProcess(t *testing.T) {
 	require.NoError(t, os.WriteFile(states[0], []byte("stAte"), 0o600))
 
 	var fatal error
-	s, err = Open(dir, nil, func(err error) { fatal = err }, hclog.NewNullLogger())
+	s, err = Options{}.Open(dir, nil, func(err error) { fatal = err }, hclog.NewNullLogger())
 	require.NoError(t, err)
 	defer s.Close()
 	listed, err := s.Snapshots.List()
@@ -214,7 +214,7 @@ func TestAYoungLogThatIsLostIsNotBegunAnew(t *testing.T) {
 	fillStores(t, s, 1, 5)
 	require.NoError(t, s.Close())
 	require.NoError(t, os.Remove(filepath.Join(dir, BoltFile)))
-	_, err := Open(dir, nil, func(err error) { t.Error(err) }, hclog.NewNullLogger())
+	_, err := Options{}.Open(dir, nil, func(err error) { t.Error(err) }, hclog.NewNullLogger())
 	require.ErrorIs(t, err, ErrDamaged)
 	require.NoFileExists(t, filepath.Join(dir, BoltFile))
 }

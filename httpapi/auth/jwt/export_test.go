@@ -1,6 +1,10 @@
 package jwt
 
-import "net/http"
+import (
+	"net/http"
+
+	"github.com/hashicorp/go-hclog"
+)
 
 // Hurry removes the pause between requests to an issuer.
 func (s *Issuers) Hurry() {
@@ -16,4 +20,13 @@ func (s *Issuers) Hurry() {
 			pace.mu.Unlock()
 		}
 	}
+}
+
+// New returns the Issuers of a configuration, whose rules apply at once. It takes over the keys of before, and refreshes all keys in the
+// background. The tokens of a new issuer are rejected until its keys are fetched. Close before once the result is in use.
+func New(c *Config, before *Issuers) (*Issuers, error) {
+	if before == nil || before.cache == nil {
+		return build(c, nil, newKeyCache(), hclog.NewNullLogger())
+	}
+	return build(c, before, before.cache, hclog.NewNullLogger())
 }

@@ -39,15 +39,6 @@ type known struct {
 	until time.Time
 }
 
-// New returns the Issuers of a configuration, whose rules apply at once. It takes over the keys of before, and refreshes all keys in the
-// background. The tokens of a new issuer are rejected until its keys are fetched. Close before once the result is in use.
-func New(c *Config, before *Issuers) (*Issuers, error) {
-	if before == nil || before.cache == nil {
-		return build(c, nil, newKeyCache(), hclog.NewNullLogger())
-	}
-	return build(c, before, before.cache, hclog.NewNullLogger())
-}
-
 func build(c *Config, before *Issuers, cache *keyCache, logger hclog.Logger) (*Issuers, error) {
 	s := &Issuers{cache: cache, known: lru.New(knownTokens)}
 	for _, wanted := range c.JWT {

@@ -74,9 +74,6 @@ func New(written *Manifests) (*Policy, error) {
 // a rule about Leases with an unknown word. Rules about other resources are normal and cause no warning.
 func (p *Policy) Warnings() []string { return p.warnings }
 
-// Dangling names the bindings of missing roles. They give no right.
-func (p *Policy) Dangling() []string { return p.dangling }
-
 // Subjects returns each user and group that a binding or the Role of a lock names, once for each namespace in which it does, in no
 // particular order. Namespace is "" for a ClusterRoleBinding. A ServiceAccount appears as its user.
 func (p *Policy) Subjects() (all []rbacv1.Subject) {
