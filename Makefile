@@ -20,9 +20,9 @@ run: ## Build the server, then run three nodes on loopback until interrupted (DI
 # Many tests wait for real time, so more of them run at once than a small machine has cores. With still more, the clusters in one
 # process starve each other on a busy machine. The longest packages start first.
 test: ## Run the quick tests of the server and the commands; needs no root and no installation
-	@echo "compiling the tests"; $(call compile-tier,quick,./...)
-	@$(call test-tier,quick,./httpapi/conformance ./cmd/leasehold ./cmd/leasehold/internal/serve ./cluster ./httpapi ./...,-p 6 -parallel 4 -timeout 20m)
-	@echo "The quick tests passed. They leave out the long scenarios, leaselock and the chaos harness (make test-extended),"
+	@echo "compiling the tests"; $(call compile-tests,./...)
+	$(GOTEST) -short -p 6 -parallel 4 -timeout 20m ./httpapi/conformance ./cmd/leasehold ./cmd/leasehold/internal/serve ./cluster ./httpapi ./...
+	@echo "The quick tests passed. They leave out the slow tests (make test-extended), the module leaselock (make leaselock),"
 	@echo "real clients such as kubectl (make e2e), and the packages, the Helm chart and Kubernetes (see make help)."
 
 build: ## Build bin/leasehold and bin/jepsen

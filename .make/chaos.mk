@@ -52,7 +52,8 @@ sim: build ## Test fsm and cluster in the simulator; traces of failures are in s
 sim-move: build ## Test the live migration in the simulator, against a model of etcd (SEEDS, SEED, LEDGER)
 	bin/jepsen sim --move --seed $(SEED) --seeds $(SEEDS) $(LEDGER:%=--ledger %)
 
-sim-smoke: build ## Simulate half an hour, 300 trials of fsm and cluster, and 40 live migrations
+sim-smoke: build ## Test the simulator, then simulate half an hour, 300 trials of fsm and cluster, and 40 live migrations
+	$(GOTEST) -timeout 30m ./jepsen/sim/...
 	bin/jepsen sim --hours 0.5 --bubble 15m
 	bin/jepsen sim --seeds 300 || { tail -n 200 store/sim/*/trace.log; exit 1; }
 	bin/jepsen sim --move --seeds 40 || { tail -n 200 store/sim/*/trace.log; exit 1; }

@@ -6,10 +6,9 @@ NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nig
 nightly: ## Run each nightly-... target, newest, kubeadm, fleet, host-loss, handovers, procedures, runbooks and cert-manager-test; continues after a failure
 	$(MAKE) -k $(NIGHTLY)
 
-# TestLock runs alone and on all processors: dozens of lock processes reach the server through proxies in the test, with timeouts of 3 s.
 nightly-race: ## Run all tests of the main module three times under the race detector
-	$(GOTEST) $(RACE) -p 3 -count=3 -timeout 120m -skip '^Test(Lock|JobsRunAsUnderFlock)$$' ./...
-	$(GOTEST) -race -count=3 -run '^Test(Lock|JobsRunAsUnderFlock)$$' ./cmd/leasehold/internal/lock
+	$(GOTEST) $(RACE) -p 3 -count=3 -timeout 120m -skip '^$(CROWDED)' ./...
+	$(GOTEST) -race -count=3 -run '^$(CROWDED)' ./cmd/leasehold/internal/lock
 
 # The kubectl of the Kubernetes version in go.mod, which conda-forge may not have yet.
 CURRENT := bin/kubectl-source/bin/kubectl
@@ -32,7 +31,7 @@ nightly-sim: ## Run the simulator and the randomized tests with many new seeds
 	bin/jepsen sim --seed $(TODAY) --hours 2 $(LEDGER:%=--ledger %)
 	$(MAKE) leaselock MOVES=2000
 	JEPSEN_CHECK_HISTORIES=3000 $(GOTEST) -count=1 -timeout 60m ./jepsen/check
-	RAPID_SEED=$(TODAY) RAPID_CHECKS=500 $(MAKE) test test-in-process test-processes test-untimed GOTEST='$(GOTEST) -count=1'
+	RAPID_SEED=$(TODAY) RAPID_CHECKS=500 $(GOTEST) -count=1 -timeout 60m ./...
 	$(GOTEST) -count=1 -timeout 60m ./cluster/internal/raftstore -damage-seed $(TODAY) -damage-flips 1000
 	$(GOTEST) -count=1 -timeout 60m ./cmd/leasehold/internal/lock/contend -seeds 1000
 

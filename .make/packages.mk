@@ -19,9 +19,5 @@ SEEDED := jepsenbugs,grpcnotrace
 # The packages that have other files in an instrumented build.
 TAGGED  = $(call packages-with,^//go:build.*jepsenbugs,fsm cluster httpapi cmd jepsen)
 
-# $(call tier,NAME,PACKAGES) prints the arguments with which go test runs a tier. Each test's file names its tier: see docs/internals/testing.md.
-tier = $(GO) run ./cmd/internal/testkit/tier $1 $2
-# $(call test-tier,NAME,PACKAGES,FLAGS) runs those tests.
-test-tier = selected=$$($(call tier,$1,$2)) && $(GOTEST) $3 $$selected
-# $(call compile-tier,NAME,PACKAGES,FLAGS) compiles their libraries, which would starve running tests, and which concurrent go commands would repeat.
-compile-tier = selected=$$($(call tier,$1,$2)) && $(GO) list $3 -export -deps -test $$(echo "$$selected" | sed 1d) >/dev/null
+# $(call compile-tests,PACKAGES,FLAGS) compiles their libraries, which would starve running tests.
+compile-tests = $(GO) list $2 -export -deps -test $1 >/dev/null

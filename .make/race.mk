@@ -7,22 +7,18 @@ RACE       = $(DETECTOR) -cpu 1 -parallel 2
 DETECTOR  := -race $(patsubst %,-gcflags='crypto/internal/fips140/%/...=-dwarf=false -race=false -d=checkptr=0',edwards25519 nistec mlkem)
 # A package without goroutines, channels or locks meets the race detector in the tests of the packages that use it.
 CONCURRENT = $(call packages-with,^[[:space:]]+go |\.Go\b|<-|"sync,fsm cluster httpapi cmd)
-RACED      = ./cluster ./httpapi ./httpapi/conformance $(CONCURRENT)
+# The tests of setup and kubeconfig only check input. The longest packages start first.
+RACED      = ./cluster ./httpapi ./httpapi/conformance $(filter-out ./cmd/leasehold/internal/setup/ ./cmd/internal/kubeconfig/,$(CONCURRENT))
+# These need all processors: dozens of lock processes reach the server through proxies in the test, with timeouts of 3 s.
+CROWDED   := Test(Lock|JobsRunAsUnderFlock)$$
 
-RACETIERS ?= quick extended
+SHORT ?= -short
 
-# By default, each process sleeps for a second before it exits. The longest packages start first.
+# By default, each process sleeps for a second before it exits.
 race: export GORACE = atexit_sleep_ms=0
-race: race-compile ## Test the concurrent packages of fsm, cluster, httpapi and cmd under the race detector (needs a C compiler; RACETIERS: quick, extended)
-	@$(MAKE) -j 2 --no-print-directory $(RACETIERS:%=race-%)
-
-# With one processor each, two processes get through the tests of cluster sooner.
-race-quick:
-	@$(call test-tier,-race quick,$(RACED),$(RACE) -p 3 -timeout 30m)
-
-race-extended:
-	@$(call test-tier,-race extended+untimed,$(RACED),$(RACE) -p 1 -timeout 30m)
+race: race-compile ## Test the concurrent packages of fsm, cluster, httpapi and cmd under the race detector (needs a C compiler; SHORT= adds the slow tests)
+	@$(GOTEST) $(SHORT) $(RACE) -p 3 -timeout 60m -skip '^(Fuzz|$(CROWDED))' $(RACED)
 
 # .ci/run also calls it, while other tests wait.
 race-compile:
-	@$(call compile-tier,-race quick+extended+untimed,$(RACED),$(DETECTOR))
+	@$(call compile-tests,$(RACED),$(DETECTOR))

@@ -8,32 +8,23 @@ test-server:
 	$(GO) build -buildvcs=false -ldflags='-s -w' -o $(SERVER).new ./cmd/leasehold
 	@cmp -s $(SERVER).new $(SERVER) || cp -p $(SERVER).new $(SERVER)
 
-WITH_SERVER := test test-timed test-in-process test-processes conformance race e2e chart-test cert-manager-test install-test procedures runbooks newest nightly-race nightly-e2e
+WITH_SERVER := test test-extended conformance race e2e chart-test cert-manager-test install-test procedures runbooks newest nightly-race nightly-e2e
 $(WITH_SERVER): test-server
 $(WITH_SERVER): export TEST_LEASEHOLD_BINARY := $(SERVER)
 
 # Property tests run the same cases each time. make nightly runs more, with new seeds.
-test test-in-process test-processes test-untimed race: export RAPID_SEED ?= 1
-test test-in-process test-processes test-untimed race: export RAPID_CHECKS ?= 30
+test test-extended sim-smoke race: export RAPID_SEED ?= 1
+test test-extended sim-smoke race: export RAPID_CHECKS ?= 30
 # The compiler, the linker and the tests then spend less time on garbage collection.
-test test-timed test-untimed race seeded: export GOGC = 400
+test test-extended leaselock race seeded: export GOGC = 400
 
 ##@ More tests that need no root
 
-test-extended: test-timed test-untimed ## Run the long scenarios, and test leaselock and the chaos harness; needs no root and no installation
-
-test-timed: ## Run the part of make test-extended that has real timeouts
-	@echo "compiling the tests"; $(call compile-tier,extended,./...)
-	$(MAKE) -j 3 --no-print-directory test-processes test-in-process leaselock
-
-test-untimed: ## Run the part of make test-extended that only computes
-	@$(call test-tier,untimed,./...,-timeout 30m)
-
-test-processes:
-	@$(call test-tier,extended,./cmd/... ./jepsen/...,-p 3 -timeout 20m)
-
-test-in-process:
-	@$(call test-tier,extended,./cluster/... ./httpapi/... ./fsm/...,-parallel 8 -timeout 20m)
+# The packages with slow tests. make sim-smoke tests the simulator.
+SLOW = $(filter-out ./jepsen/sim/,$(call packages-with,skip\.Slow\b|testing\.Short\b,fsm cluster httpapi cmd jepsen))
+test-extended: ## Run all tests of the packages that have slow ones, such as lock and the chaos harness; needs no root and no installation
+	@echo "compiling the tests"; $(call compile-tests,$(SLOW))
+	$(GOTEST) -p 4 -parallel 4 -timeout 20m $(SLOW)
 
 conformance: ## Compare Leasehold's responses with those recorded from kube-apiserver, and print the differences and totals
 	$(GOTEST) -v -run '^Test(Gated)?(InProcess|ThreeNodes)$$' ./httpapi/conformance ./cmd/leasehold/test/conformance

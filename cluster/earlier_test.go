@@ -1,5 +1,3 @@
-//test:norace
-
 package cluster_test
 
 import (
@@ -14,11 +12,13 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 // Nodes without a leader ask whether they are still members. Here another cluster responds at their peers' addresses: the restored
 // cluster's nodes reach the old cluster, and vice versa.
 func TestNoNodeBelievesTheVerdictOfAnotherCluster(t *testing.T) {
+	skip.UnderRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		gates := clustertest.NewNetwork(true)
 		open := func(name, other string, changes int) *clustertest.Cluster {

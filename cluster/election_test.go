@@ -19,6 +19,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 var electionRuns = flag.Int("elections", 9, "simulated runs of each failover scenario")
@@ -176,9 +177,8 @@ func TestFailoverOnFastDisksTakesOneRound(t *testing.T) {
 	}
 }
 
-//test:extended
-//test:norace
 func TestSlowDisksElectALeader(t *testing.T) {
+	skip.Slow(t)
 	const slow = time.Second
 	for name, fault := range map[string]func(*failover){
 		"under load":        func(f *failover) { f.setFsync(slow); f.load(slow / 4); f.Isolate(f.Leader()) },

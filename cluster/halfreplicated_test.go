@@ -1,5 +1,3 @@
-//test:norace
-
 package cluster_test
 
 import (
@@ -17,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 // selectiveTransport drops the appends with entries to the nodes in a bit set. Bit 0 is node-1.
@@ -62,6 +61,7 @@ func demoteLast(t *testing.T, c *clustertest.Cluster) raft.Server {
 // The change concerns the last node and reaches any subset of the followers. Then the leader crashes. It restarts only if the others are
 // no majority without the last node.
 func TestAHalfReplicatedMembershipChangeLeavesALeader(t *testing.T) {
+	skip.UnderRace(t)
 	for size := 2; size <= 5; size++ {
 		for missed := int64(0); missed < 1<<size; missed += 2 {
 			for _, change := range []string{"removal", "promotion"} {
@@ -92,6 +92,7 @@ func TestAHalfReplicatedMembershipChangeLeavesALeader(t *testing.T) {
 
 // Only node-1 has the promotion of node-4, so it needs that vote, and it votes for no shorter log. The next leader reaches only node-4.
 func TestANonvoterWithTheNewestTermDoesNotBlockAnElection(t *testing.T) {
+	skip.UnderRace(t)
 	withSelectiveAppends(t, 4, func(t *testing.T, c *clustertest.Cluster, dropped *atomic.Int64) {
 		last := demoteLast(t, c)
 		c.Isolate(1)

@@ -1,5 +1,3 @@
-//test:norace
-
 package cluster_test
 
 import (
@@ -17,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -81,6 +80,7 @@ func replaceMember(t *testing.T, c *clustertest.Cluster, number int) {
 }
 
 func TestALaggingMemberCannotMakeTheLeaderExit(t *testing.T) {
+	skip.UnderRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := withLaggingMember(t, new(string), make(chan error, 5))
 		time.Sleep(2 * time.Minute)
@@ -89,6 +89,7 @@ func TestALaggingMemberCannotMakeTheLeaderExit(t *testing.T) {
 }
 
 func TestALaggingMemberCannotMakeAJoiningNodeExit(t *testing.T) {
+	skip.UnderRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		joinAt, ended := new(string), make(chan error, 5)
 		c := withLaggingMember(t, joinAt, ended)

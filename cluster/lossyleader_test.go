@@ -1,5 +1,3 @@
-//test:norace
-
 package cluster_test
 
 import (
@@ -17,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 // lossyConn delays some writes, as TCP does after two lost packets.
@@ -33,6 +32,7 @@ func (c lossyConn) Write(p []byte) (int, error) {
 }
 
 func TestALeaderIsReplacedOnlyIfAMajorityReachesItWorseThanEachOther(t *testing.T) {
+	skip.UnderRace(t)
 	for name, scene := range map[string]struct {
 		size    int
 		lossy   func(from, to, leader, follower string) bool

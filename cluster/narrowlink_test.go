@@ -1,6 +1,3 @@
-//test:extended
-//test:norace
-
 package cluster_test
 
 import (
@@ -22,6 +19,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cluster/internal/raftnet"
 )
 
@@ -80,6 +78,7 @@ func (p narrowPort) AcceptRaft(ctx context.Context) (net.Conn, error) {
 }
 
 func TestAFollowerCatchesUpOverANarrowLink(t *testing.T) {
+	skip.Slow(t)
 	const largest = 4<<20 - 1<<10
 	for name, test := range map[string]struct {
 		writes, size, buffer int

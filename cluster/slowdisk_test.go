@@ -1,5 +1,3 @@
-//test:extended
-
 package cluster_test
 
 import (
@@ -16,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -63,6 +62,7 @@ func (d *disks) write(node int, lasts time.Duration) {
 func (d *disks) term() uint64 { return d.Node(d.Leader()).Summary().Term }
 
 func TestALeaderWithASlowDiskYieldsOnceAndGetsClientsWhenItIsFastAgain(t *testing.T) {
+	skip.Slow(t)
 	for _, sync := range []time.Duration{300 * time.Millisecond, 600 * time.Millisecond, 800 * time.Millisecond, 950 * time.Millisecond} {
 		t.Run(sync.String(), func(t *testing.T) {
 			withDisks(t, 3, func(t *testing.T, d *disks) {
@@ -84,6 +84,7 @@ func TestALeaderWithASlowDiskYieldsOnceAndGetsClientsWhenItIsFastAgain(t *testin
 }
 
 func TestAFollowerWithASlowDiskIsNotReadyUntilTheDiskIsIdle(t *testing.T) {
+	skip.Slow(t)
 	withDisks(t, 3, func(t *testing.T, d *disks) {
 		leader, slow, term := d.Leader(), d.Follower(), d.term()
 		d.slow(400*time.Millisecond, slow)
@@ -95,6 +96,7 @@ func TestAFollowerWithASlowDiskIsNotReadyUntilTheDiskIsIdle(t *testing.T) {
 }
 
 func TestASlowLeaderStaysUnlessAMajorityIsMuchFaster(t *testing.T) {
+	skip.Slow(t)
 	const sync = 350 * time.Millisecond
 	for name, others := range map[string]func(d *disks, a, b int){
 		"all disks are as slow":        func(d *disks, a, b int) { d.slow(sync, a, b) },
@@ -120,6 +122,7 @@ func TestASlowLeaderStaysUnlessAMajorityIsMuchFaster(t *testing.T) {
 }
 
 func TestDisksThatAreSlowAlikeButUnevenKeepTheLeaderAndTheClients(t *testing.T) {
+	skip.Slow(t)
 	withDisks(t, 3, func(t *testing.T, d *disks) {
 		leader, term, dice := d.Leader(), d.term(), rand.New(rand.NewPCG(1, 0))
 		for range 200 {
@@ -136,6 +139,7 @@ func TestDisksThatAreSlowAlikeButUnevenKeepTheLeaderAndTheClients(t *testing.T) 
 }
 
 func TestASlowNodeSendsClientsAwayBeforeItsSecondSyncEnds(t *testing.T) {
+	skip.Slow(t)
 	withDisks(t, 3, func(t *testing.T, d *disks) {
 		slow := d.Leader()
 		d.slow(900*time.Millisecond, slow)
@@ -146,6 +150,7 @@ func TestASlowNodeSendsClientsAwayBeforeItsSecondSyncEnds(t *testing.T) {
 }
 
 func TestTheLimitsOfADiskDoNotGrowWithTheElectionTimeout(t *testing.T) {
+	skip.Slow(t)
 	usual, far := cluster.TimingOf(0), cluster.TimingOf(4*cluster.DefaultElectionTimeout)
 	assert.Equal(t, 4*usual.Call, far.Call)
 	assert.Equal(t, usual.SlowSync, far.SlowSync)
@@ -153,6 +158,7 @@ func TestTheLimitsOfADiskDoNotGrowWithTheElectionTimeout(t *testing.T) {
 }
 
 func TestALeaderYieldsSoonThoughAnotherDiskWasSlowLongAgo(t *testing.T) {
+	skip.Slow(t)
 	withDisks(t, 3, func(t *testing.T, d *disks) {
 		leader, other := d.Leader(), d.Follower()
 		d.slow(700*time.Millisecond, other)
@@ -166,6 +172,7 @@ func TestALeaderYieldsSoonThoughAnotherDiskWasSlowLongAgo(t *testing.T) {
 }
 
 func TestALeaderWhoseDiskHangsNamesItsSuccessor(t *testing.T) {
+	skip.Slow(t)
 	withDisks(t, 3, func(t *testing.T, d *disks) {
 		hung, other, term := d.Leader(), d.Follower(), d.term()
 		d.slow(5*time.Second, hung)
@@ -179,6 +186,7 @@ func TestALeaderWhoseDiskHangsNamesItsSuccessor(t *testing.T) {
 }
 
 func TestTheLeaderStaysWhenAllSyncsOutlastTheElectionTimeout(t *testing.T) {
+	skip.Slow(t)
 	for _, sync := range []time.Duration{600 * time.Millisecond, time.Second} {
 		withDisks(t, 3, func(t *testing.T, d *disks) {
 			leader, term := d.Leader(), d.term()
@@ -190,6 +198,7 @@ func TestTheLeaderStaysWhenAllSyncsOutlastTheElectionTimeout(t *testing.T) {
 }
 
 func TestSingleSlowSyncsDoNotMoveTheLeadership(t *testing.T) {
+	skip.Slow(t)
 	withDisks(t, 3, func(t *testing.T, d *disks) {
 		leader, term := d.Leader(), d.term()
 		for range 10 {
@@ -202,6 +211,7 @@ func TestSingleSlowSyncsDoNotMoveTheLeadership(t *testing.T) {
 }
 
 func TestASlowNodeThatLeadsAgainWaitsBeforeItYieldsAgain(t *testing.T) {
+	skip.Slow(t)
 	withDisks(t, 3, func(t *testing.T, d *disks) {
 		slow, other := d.Leader(), d.Follower()
 		d.slow(300*time.Millisecond, slow)
@@ -229,6 +239,7 @@ func (d *disks) electOnSlowDisks() *cluster.Node {
 }
 
 func TestANewLeaderDropsAWriteWhoseCallerHasGivenUp(t *testing.T) {
+	skip.Slow(t)
 	withDisks(t, 3, func(t *testing.T, d *disks) {
 		leader := d.electOnSlowDisks()
 		ctx, cancel := context.WithCancel(t.Context())
@@ -242,6 +253,7 @@ func TestANewLeaderDropsAWriteWhoseCallerHasGivenUp(t *testing.T) {
 }
 
 func TestAWriteThatANewLeaderCannotCommitInTimeFailsDefinitely(t *testing.T) {
+	skip.Slow(t)
 	for deadline := 2 * time.Second; deadline < 5*time.Second; deadline += 700 * time.Millisecond {
 		withDisks(t, 3, func(t *testing.T, d *disks) {
 			leader := d.electOnSlowDisks()

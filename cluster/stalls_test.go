@@ -1,6 +1,3 @@
-//test:untimed
-//test:norace
-
 package cluster_test
 
 import (
@@ -12,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 // stalls is the delays that a busy host adds to every node of a tlsCluster.
@@ -44,6 +43,7 @@ func (s stalls) storeCall(operation string) (done func()) {
 
 // TestStalls repeats the scenarios of joins, clones, restores and recoveries on slow hosts.
 func TestStalls(t *testing.T) {
+	skip.Slow(t)
 	t.Parallel()
 	for name, list := range map[string][]func(*testing.T){"handshakes": scenarios, "moves": moves, "disks": slices.Concat(scenarios, moves)} {
 		t.Run(name, func(t *testing.T) {

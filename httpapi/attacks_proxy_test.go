@@ -1,5 +1,3 @@
-//test:norace
-
 package httpapi
 
 import (
@@ -15,10 +13,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 // TestSlowHeadersLeaveRoomForOthers opens many requests whose headers never end, over HTTP/1 and in HTTP/2 without END_HEADERS.
 func TestSlowHeadersLeaveRoomForOthers(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t)
 	for range 100 {
 		_, err := io.WriteString(d.dial(t, "http/1.1"), "GET "+leasesPath+" HTTP/1.1\r\n"+honest+"X-Slow: ")
@@ -33,6 +34,7 @@ func TestSlowHeadersLeaveRoomForOthers(t *testing.T) {
 
 // TestHeadersInPiecesWithoutEndAreCutOff sends header fields in CONTINUATION frames without end.
 func TestHeadersInPiecesWithoutEndAreCutOff(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t)
 	f := d.speak(t)
 	require.NoError(t, f.encoder.WriteField(hpack.HeaderField{Name: "x-filler", Value: strings.Repeat("x", 8<<10)}))
@@ -50,9 +52,8 @@ func TestHeadersInPiecesWithoutEndAreCutOff(t *testing.T) {
 }
 
 // TestCompressedBodiesAreNotUnpacked sends small bodies that would decompress to 64 MiB.
-//
-//test:extended
 func TestCompressedBodiesAreNotUnpacked(t *testing.T) {
+	skip.Slow(t)
 	d := openDoor(t)
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
@@ -73,6 +74,7 @@ func TestCompressedBodiesAreNotUnpacked(t *testing.T) {
 // TestNoRequestHidesInAnother sends requests that two servers in a row could split differently. The bytes after a body are a request of
 // their own, with its own credentials or none.
 func TestNoRequestHidesInAnother(t *testing.T) {
+	skip.UnderRace(t)
 	const body = `{"metadata":{"name":"smuggled"},"spec":{}}`
 	hidden := fmt.Sprintf("POST %s HTTP/1.1\r\nHost: door\r\nContent-Length: %d\r\n\r\n%s", leasesPath, len(body), body)
 	for name, headers := range map[string]string{
@@ -97,6 +99,7 @@ func TestNoRequestHidesInAnother(t *testing.T) {
 
 // TestPathsThatClimbReachNothing asks, without rights, for paths beside the few that are open to all.
 func TestPathsThatClimbReachNothing(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t)
 	for _, path := range []string{
 		"/livez/.." + leasesPath, "/livez/..%2f.." + leasesPath, "/livez%2f.." + leasesPath, "/version/../metrics", "//metrics", "/./metrics", "/livez/../metrics", "/%2e%2e/metrics",

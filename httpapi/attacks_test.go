@@ -1,5 +1,3 @@
-//test:norace
-
 package httpapi
 
 import (
@@ -14,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 // The attacks use a real server and real sockets, and are written by hand, since no client library would send them. After each attack the
@@ -68,6 +68,7 @@ func (d *door) isWell(t *testing.T, names ...string) {
 }
 
 func TestHeadersWithoutMeasureAreRefused(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t)
 	codes, _ := d.say(t, "GET "+leasesPath+" HTTP/1.1\r\n"+honest+"X-Filler: "+strings.Repeat("x", 2*maxHeader)+"\r\n\r\n")
 	assert.Equal(t, []int{http.StatusRequestHeaderFieldsTooLarge}, codes)
@@ -79,6 +80,7 @@ func TestHeadersWithoutMeasureAreRefused(t *testing.T) {
 }
 
 func TestChunksWithoutEndAreCutOff(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t)
 	connection := d.dial(t, "http/1.1")
 	_, err := io.WriteString(connection, "POST "+leasesPath+" HTTP/1.1\r\n"+honest+"Content-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n")
@@ -97,6 +99,7 @@ func TestChunksWithoutEndAreCutOff(t *testing.T) {
 }
 
 func TestLengthsThatAreWrongWriteNothing(t *testing.T) {
+	skip.UnderRace(t)
 	const body = `{"metadata":{"name":"a"},"spec":{}}`
 	for name, c := range map[string]struct {
 		header, body string
@@ -123,6 +126,7 @@ func TestLengthsThatAreWrongWriteNothing(t *testing.T) {
 }
 
 func TestPipelinedRequestsAreAnsweredInOrder(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t)
 	var text strings.Builder
 	var want []int
@@ -137,6 +141,7 @@ func TestPipelinedRequestsAreAnsweredInOrder(t *testing.T) {
 }
 
 func TestBodiesWhereNoneBelongMeanNothing(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t)
 	get := "GET " + leasesPath + " HTTP/1.1\r\n" + honest
 	smuggled := "DELETE " + leasesPath + " HTTP/1.1\r\n" + honest + "\r\n"
@@ -151,6 +156,7 @@ func TestBodiesWhereNoneBelongMeanNothing(t *testing.T) {
 }
 
 func TestTooManyParametersAreRefused(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t)
 	require.Equal(t, http.StatusCreated, d.do(t, http.MethodPost, leasesPath, `{"metadata":{"name":"a"},"spec":{}}`).StatusCode)
 	many := strings.Repeat("&a=b", maxParameters-1)
@@ -164,6 +170,7 @@ func TestTooManyParametersAreRefused(t *testing.T) {
 
 // TestNobodyBecomesTheAdministratorByTheFormOfAHeader tries header forms that proxies and servers are known to read differently.
 func TestNobodyBecomesTheAdministratorByTheFormOfAHeader(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t)
 	const user = "Host: door\r\nAuthorization: Bearer " + userToken + "\r\n"
 	for _, header := range []string{

@@ -1,5 +1,3 @@
-//test:norace
-
 package httpapi
 
 import (
@@ -17,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/serializer/cbor"
 	"k8s.io/apimachinery/pkg/runtime/serializer/cbor/direct"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/media"
 )
@@ -47,6 +46,7 @@ func fromCBOR(t *testing.T, got answer) map[string]any {
 }
 
 func TestCBORIsUnknownWithoutItsGate(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t)
 	assert.Equal(t, 406, d.do(t, "GET", leasesPath, "", "Accept", cborType).StatusCode)
 	assert.Equal(t, "application/json", d.do(t, "GET", leasesPath, "", "Accept", "application/cbor,application/json").Header.Get("Content-Type"))
@@ -60,6 +60,7 @@ func TestCBORIsUnknownWithoutItsGate(t *testing.T) {
 }
 
 func TestObjectsComeAndGoInCBOR(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t, withCBOR)
 	made := fromCBOR(t, d.do(t, "POST", leasesPath, inCBOR(t, `{"metadata":{"name":"a"},"spec":{"leaseDurationSeconds":3,"renewTime":"2024-01-02T03:04:05.678901Z"}}`),
 		"Content-Type", cborType, "Accept", cborType))
@@ -94,6 +95,7 @@ func TestObjectsComeAndGoInCBOR(t *testing.T) {
 }
 
 func TestWhatThereIsNotInCBOR(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t, withCBOR)
 	const types = "only the following media types are accepted: application/json, application/yaml, application/vnd.kubernetes.protobuf, application/cbor"
 	for _, query := range []string{"", "?watch=true&timeoutSeconds=1"} {
@@ -115,6 +117,7 @@ func TestWhatThereIsNotInCBOR(t *testing.T) {
 }
 
 func TestApplyInCBOR(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t, withCBOR)
 	apply := func(manager, text string) answer {
 		return d.do(t, "PATCH", leasesPath+"/a?fieldManager="+manager, text, "Content-Type", "application/apply-patch+cbor")
@@ -141,6 +144,7 @@ func TestApplyInCBOR(t *testing.T) {
 }
 
 func TestWatchInCBORIsASequence(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t, withCBOR)
 	d.store.change(t, fsm.OpCreate, "ns", "a", nil)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -185,6 +189,7 @@ func TestWatchInCBORIsASequence(t *testing.T) {
 }
 
 func TestErrorsOfAWatchAreInCBORToo(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t, withCBOR)
 	first := d.store.change(t, fsm.OpCreate, "ns", "a", nil)
 	got := d.do(t, "GET", fmt.Sprintf("%s?watch=true&resourceVersion=%d", leasesPath, first-2), "", "Accept", cborType)
@@ -197,6 +202,7 @@ func TestErrorsOfAWatchAreInCBORToo(t *testing.T) {
 }
 
 func TestDiscoveryInCBOR(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t, withCBOR)
 	for path, kind := range map[string]string{
 		"/api": "APIVersions", "/apis": "APIGroupList", "/apis/coordination.k8s.io": "APIGroup", "/apis/coordination.k8s.io/v1": "APIResourceList",

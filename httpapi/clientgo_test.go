@@ -1,5 +1,3 @@
-//test:norace
-
 package httpapi
 
 import (
@@ -25,6 +23,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -43,6 +42,7 @@ const (
 )
 
 func TestTypedClients(t *testing.T) {
+	skip.UnderRace(t)
 	for _, encoding := range []string{asJSON, asProtobuf} {
 		t.Run(encoding, func(t *testing.T) {
 			d := openDoor(t)
@@ -113,6 +113,7 @@ func received(t testing.TB, watching apiwatch.Interface) apiwatch.Event {
 }
 
 func TestDynamicClient(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t)
 	client, err := dynamic.NewForConfig(d.clientConfig(""))
 	require.NoError(t, err)
@@ -133,6 +134,7 @@ func TestDynamicClient(t *testing.T) {
 }
 
 func TestMetadataClient(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t)
 	d.store.change(t, fsm.OpCreate, "ns", "a", map[string]string{"k": "v"})
 	client, err := metadata.NewForConfig(d.clientConfig(""))
@@ -153,6 +155,7 @@ func TestMetadataClient(t *testing.T) {
 // An informer begins with a watch that sends the present objects. It must never need a list, and after many changes its cache must equal
 // the list.
 func TestInformerSyncsByWatchList(t *testing.T) {
+	skip.UnderRace(t)
 	for _, encoding := range []string{asJSON, asProtobuf} {
 		t.Run(encoding, func(t *testing.T) {
 			const leaseCount, changes = 50, 1000

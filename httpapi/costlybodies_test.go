@@ -1,5 +1,3 @@
-//test:norace
-
 package httpapi
 
 import (
@@ -15,6 +13,8 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"google.golang.org/protobuf/encoding/protowire"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 // openPatientDoor opens a door with CBOR and a Lease a. No slow machine reaches its deadline.
@@ -48,8 +48,8 @@ func assertTooLarge(t *testing.T, got answer, cause, what string) {
 	}
 }
 
-//test:extended
 func TestCostlyBodiesAreRefusedOnEveryRoute(t *testing.T) {
+	skip.Slow(t)
 	d := openPatientDoor(t)
 	long := strings.Repeat("x", 100_000)
 	tagged := "%TAG !a! " + long + "\n---\nx: !a!b 1"
@@ -105,6 +105,7 @@ func TestCostlyBodiesAreRefusedOnEveryRoute(t *testing.T) {
 }
 
 func TestBodiesThatCannotBeCountedAreRefused(t *testing.T) {
+	skip.UnderRace(t)
 	d := openPatientDoor(t)
 	for contentType, body := range map[string]string{
 		// The decoders would accept both: a fault after the first document, and a number of more than 64 bits.
@@ -116,6 +117,7 @@ func TestBodiesThatCannotBeCountedAreRefused(t *testing.T) {
 }
 
 func TestCostlyPatchesAreRefused(t *testing.T) {
+	skip.UnderRace(t)
 	d := openPatientDoor(t)
 	for name, c := range map[string]struct{ patchType, body, cause string }{
 		"copies": {"json-patch+json", `[{"op":"add","path":"/x","value":[` + joined("1", 10_000) + "]}," +
@@ -137,6 +139,7 @@ func TestCostlyPatchesAreRefused(t *testing.T) {
 }
 
 func TestManyFaultsMakeAShortAnswer(t *testing.T) {
+	skip.UnderRace(t)
 	d := openPatientDoor(t)
 	for name, field := range map[string]string{
 		"labels":      `"labels":{` + joined(`"-#":""`, 500) + "}",
@@ -155,8 +158,8 @@ func TestManyFaultsMakeAShortAnswer(t *testing.T) {
 	}
 }
 
-//test:extended
 func TestLargeValidBodiesAreAccepted(t *testing.T) {
+	skip.Slow(t)
 	d := openPatientDoor(t)
 	owners := joined(`{"apiVersion":"v1","kind":"Pod","name":"p","uid":"#","controller":false,"blockOwnerDeletion":true}`, 4990)
 	got := d.do(t, http.MethodPost, leasesPath, `{"metadata":{"name":"b","annotations":{"a":"`+strings.Repeat(",", 240_000)+

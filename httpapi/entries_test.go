@@ -1,6 +1,3 @@
-//test:extended
-//test:norace
-
 package httpapi
 
 import (
@@ -12,11 +9,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/httpapi/internal/fieldmanager"
 )
 
 // A body of 3 MiB can hold so many labels, finalizers or owners that computing the field ownership would take too long.
 func TestSoManyEntriesAreRefused(t *testing.T) {
+	skip.Slow(t)
 	d := openDoor(t)
 	require.Equal(t, http.StatusCreated, d.do(t, http.MethodPost, leasesPath, `{"metadata":{"name":"a"}}`).StatusCode)
 	many := fieldmanager.MaxEntries + 1

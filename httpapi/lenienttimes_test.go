@@ -1,5 +1,3 @@
-//test:norace
-
 package httpapi
 
 import (
@@ -10,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 func lenient(c *Config) { c.LenientMicroTime, c.CBOR = true, true }
@@ -80,6 +80,7 @@ func (d *door) tryWrite(t *testing.T, k timed, w timeWrite, at string) answer {
 }
 
 func TestLenientTimesInAllThatIsWritten(t *testing.T) {
+	skip.UnderRace(t)
 	lenient, strict := openDoor(t, lenient), openDoor(t, withCBOR)
 	for _, k := range timedKinds {
 		for _, w := range timeWrites {
@@ -111,6 +112,7 @@ func TestLenientTimesInAllThatIsWritten(t *testing.T) {
 // A time that is written again in the client's own form equals the stored one. So the object does not change, and field managers do not
 // conflict.
 func TestATimeWrittenAgainIsNoChange(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t, lenient)
 	apply := func(manager, at string) answer {
 		return d.do(t, "PATCH", leasesPath+"/a?fieldManager="+manager,

@@ -1,5 +1,3 @@
-//test:norace
-
 package httpapi
 
 import (
@@ -14,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 // withOneSlot runs a test in simulated time for each HTTP version, with a server that handles one request at a time.
@@ -39,6 +39,7 @@ func (d *door) request(t *testing.T, method, path string, body io.Reader) (*http
 }
 
 func TestWhoStopsInTheMiddleOfABodyLosesItsPlace(t *testing.T) {
+	skip.UnderRace(t)
 	withOneSlot(t, func(t *testing.T, g *streamRig, _ bool) {
 		body, sent := io.Pipe()
 		defer sent.Close()
@@ -55,6 +56,7 @@ func TestWhoStopsInTheMiddleOfABodyLosesItsPlace(t *testing.T) {
 }
 
 func TestWhoStopsInTheMiddleOfAResponseLosesItsPlace(t *testing.T) {
+	skip.UnderRace(t)
 	withOneSlot(t, func(t *testing.T, g *streamRig, _ bool) {
 		for i := range 2 { // more than the client buffers if the body is not read
 			body := `{"metadata":{"name":"` + strconv.Itoa(i) + `"},"spec":{"holderIdentity":"` + strings.Repeat("x", 1<<20) + `"}}`
@@ -79,6 +81,7 @@ func (g *streamRig) assertTimesOut(t *testing.T) {
 }
 
 func TestAWatchLastsLongerThanARequestMay(t *testing.T) {
+	skip.UnderRace(t)
 	withOneSlot(t, func(t *testing.T, g *streamRig, h2 bool) {
 		watch, err := g.request(t, "GET", leasesPath+"?watch=true&timeoutSeconds=600", nil)
 		require.NoError(t, err)

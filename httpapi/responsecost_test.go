@@ -1,5 +1,3 @@
-//test:norace
-
 package httpapi
 
 import (
@@ -15,10 +13,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/fsm"
 )
 
 func TestListsBeyondTheBudgetAreRefusedUntilOthersAreTaken(t *testing.T) {
+	skip.UnderRace(t)
 	// A list above the budget is allowed only if it is the only one.
 	d := openDoor(t, func(c *Config) { c.MaxListBytes, c.QueueWait = 1, 100*time.Millisecond })
 	padding := strings.Repeat("x", 200<<10)
@@ -47,6 +47,7 @@ func TestListsBeyondTheBudgetAreRefusedUntilOthersAreTaken(t *testing.T) {
 }
 
 func TestASelectorOverFewLeasesWithManyLabelsNeedsASeat(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t, briefWait)
 	labels := map[string]string{}
 	for i := range 5000 {
@@ -61,6 +62,7 @@ func TestASelectorOverFewLeasesWithManyLabelsNeedsASeat(t *testing.T) {
 }
 
 func TestAListKeepsItsSeatWhileItSearches(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t, briefWait)
 	// In real time, the seat could lapse before the search begins.
 	synctest.Test(t, func(t *testing.T) {
@@ -77,6 +79,7 @@ func TestAListKeepsItsSeatWhileItSearches(t *testing.T) {
 }
 
 func TestASelectorWithManyRequirementsSelectsAsOneWithFew(t *testing.T) {
+	skip.UnderRace(t)
 	d := openDoor(t)
 	d.store.change(t, fsm.OpCreate, "ns", "wanted", map[string]string{"team": "a", "tier": "1"})
 	d.store.change(t, fsm.OpCreate, "ns", "unwanted", map[string]string{"team": "b", "tier": "1"})

@@ -1,5 +1,3 @@
-//test:norace
-
 package httpapi
 
 import (
@@ -13,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 // TestScripts runs testdata/*.txt: the door's contract as plain text. A script is a list of stories, each with a door
@@ -30,6 +30,7 @@ import (
 // leases is short for the collection in namespace ns, candidates and alphas for the LeaseCandidates there in v1beta1 and in v1alpha2.
 // Variables such as $uid are replaced in requests.
 func TestScripts(t *testing.T) {
+	skip.UnderRace(t)
 	files, err := filepath.Glob("testdata/*.txt")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)

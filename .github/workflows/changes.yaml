@@ -13,7 +13,7 @@ jobs:
       fail-fast: false
       matrix:
         steps:
-          - test test-extended seeded
+          - test test-extended leaselock seeded
           - race
           - e2e chart-test
           - lint kube-storage install-test

@@ -52,4 +52,4 @@ jobs:
             go.sum
             cmd/leasehold/leaselock/go.sum
             cmd/leasehold/test/e2e/go.sum
-      - run: make test test-extended
+      - run: make test test-extended leaselock

@@ -1,10 +1,9 @@
-//test:extended
-
 package main
 
 import (
 	"bytes"
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -22,6 +21,10 @@ const crashAt = "JEPSEN_TEST_CRASH_AT"
 // TestMain lets the pool start this binary as its worker.
 func TestMain(m *testing.M) {
 	if len(os.Args) < 3 || os.Args[1] != "sim" {
+		flag.Parse()
+		if testing.Short() {
+			return
+		}
 		os.Exit(m.Run())
 	}
 	if slices.Contains(os.Args, "--seed="+os.Getenv(crashAt)) {

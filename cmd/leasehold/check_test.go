@@ -1,5 +1,3 @@
-//test:norace
-
 package main
 
 import (
@@ -19,6 +17,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 // startable is a directory with all that node n1 needs to start alone, and a serve.yaml.
@@ -129,6 +129,7 @@ func (s *startable) start() (stop func(), lastWords string) {
 
 // TestACheckAndAStartAgree starts a node with each configuration that it has checked, and compares the results.
 func TestACheckAndAStartAgree(t *testing.T) {
+	skip.UnderRace(t)
 	whole := newStartable(t)
 	whole.run("pki", "init", "--dir", whole.path("other"))
 	whole.run("pki", "node", "--dir", whole.path("pki"), "--id", "n2", "--name", "127.0.0.1")
@@ -212,6 +213,7 @@ func newStartableFrom(t *testing.T, other *startable) *startable {
 
 // TestACheckBesideARunningNodeAndOfItsData checks a data directory while its node runs, after it has stopped, and with a damaged log.
 func TestACheckBesideARunningNodeAndOfItsData(t *testing.T) {
+	skip.UnderRace(t)
 	s := newStartable(t)
 	s.settle()
 	stop, lastWords := s.start()
@@ -244,6 +246,7 @@ func (s *startable) checkRunning() (report string, good bool) {
 }
 
 func TestACheckTellsAllFaultsAtOnce(t *testing.T) {
+	skip.UnderRace(t)
 	s := newStartable(t)
 	taken, err := net.Listen("tcp", s.lines["listen"])
 	require.NoError(t, err)
@@ -267,6 +270,7 @@ func TestACheckTellsAllFaultsAtOnce(t *testing.T) {
 }
 
 func TestACheckWarnsOfWhatAStartTakes(t *testing.T) {
+	skip.UnderRace(t)
 	s := newStartable(t)
 	s.run("pki", "node", "--dir", s.path("pki"), "--id", "n1", "--name", "127.0.0.1", "--days", "5", "--force")
 	s.settle()
@@ -284,6 +288,7 @@ func TestACheckWarnsOfWhatAStartTakes(t *testing.T) {
 }
 
 func TestACheckByRootTellsWhatTheNodesUserCannotRead(t *testing.T) {
+	skip.UnderRace(t)
 	if os.Geteuid() != 0 {
 		t.Skip("needs root, who may read everything")
 	}
@@ -299,6 +304,7 @@ func TestACheckByRootTellsWhatTheNodesUserCannotRead(t *testing.T) {
 }
 
 func TestACheckAsksNoIssuer(t *testing.T) {
+	skip.UnderRace(t)
 	issuer, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	asked := make(chan struct{})

@@ -1,5 +1,3 @@
-//test:norace
-
 package main
 
 import (
@@ -18,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/internal/settings"
 )
 
@@ -27,6 +26,7 @@ var updateFlagReference = flag.Bool("update", false, "write docs/reference/flags
 //
 //	go test ./cmd/leasehold -run TestFlagReference -update
 func TestFlagReference(t *testing.T) {
+	skip.UnderRace(t)
 	page := filepath.Join(repository, "docs", "reference", "flags.md")
 	current := flagReference(t)
 	if *updateFlagReference {
@@ -39,6 +39,7 @@ func TestFlagReference(t *testing.T) {
 }
 
 func TestFlagReferenceListsTheSettingsThatMustMatch(t *testing.T) {
+	skip.UnderRace(t)
 	rows := map[string][]string{}
 	for _, key := range settings.Keys() {
 		row := "Other values"

@@ -1,5 +1,3 @@
-//test:norace
-
 package main
 
 import (
@@ -19,6 +17,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/serve"
 )
@@ -94,10 +93,12 @@ func (n *smallNode) fill(free int64) {
 }
 
 func TestTheDefaultQuotaIsAtMostAFifthOfTheVolume(t *testing.T) {
+	skip.UnderRace(t)
 	assert.Contains(t, startSmallNode(t).send("GET", "/leasehold/v1/status", ""), fmt.Sprintf(`"quota":%d,`, 20<<20))
 }
 
 func TestRenewalsContinueWhileNoSnapshotFits(t *testing.T) {
+	skip.UnderRace(t)
 	n := startSmallNode(t, "LEASEHOLD_QUOTA_BYTES=1000000000")
 	for range 110 {
 		n.await("201 Created", "POST", smallLeases, newLeaseOf(200_000))
@@ -113,6 +114,7 @@ func TestRenewalsContinueWhileNoSnapshotFits(t *testing.T) {
 }
 
 func TestANodeWithoutSupervisorResumesAfterItsDiskWasFull(t *testing.T) {
+	skip.UnderRace(t)
 	n := startSmallNode(t)
 	n.fill(0)
 	n.await("waiting until the disk", "POST", smallLeases, newLeaseOf(200_000))
@@ -122,6 +124,7 @@ func TestANodeWithoutSupervisorResumesAfterItsDiskWasFull(t *testing.T) {
 }
 
 func TestUnderSystemdANodeExitsWhenItsDiskIsFull(t *testing.T) {
+	skip.UnderRace(t)
 	n := startSmallNode(t, "NOTIFY_SOCKET="+filepath.Join(t.TempDir(), "notify"))
 	n.fill(0)
 	n.await("connection refused", "POST", smallLeases, newLeaseOf(200_000))

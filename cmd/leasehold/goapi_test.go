@@ -1,5 +1,3 @@
-//test:norace
-
 package main
 
 import (
@@ -12,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/exp/apidiff"
 	"golang.org/x/tools/txtar"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 // publicPackages are the only packages that other modules may use.
@@ -20,8 +20,8 @@ var publicPackages = []string{"cmd/leasehold/leaseholdtest", "cmd/leasehold/leas
 // apiFile, in the directory of a release, has the declarations of the public packages. See declare.
 const apiFile = "api.txt"
 
-//test:untimed
 func TestPublicGoAPIOfEveryReleaseCompiles(t *testing.T) {
+	skip.Slow(t)
 	t.Parallel()
 	source := readGoSource(t, repository)
 	files, err := filepath.Glob(filepath.Join(released, "*", apiFile))

@@ -1,5 +1,3 @@
-//test:norace
-
 package main
 
 import (
@@ -12,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/help"
 )
 
@@ -29,6 +28,7 @@ func helpOf(t *testing.T, command *cobra.Command) string {
 }
 
 func TestHelpFitsATerminal(t *testing.T) {
+	skip.UnderRace(t)
 	for _, command := range allCommands(rootCommand()) {
 		if strings.HasPrefix(command.CommandPath(), "leasehold completion") {
 			continue // cobra has written it
@@ -42,6 +42,7 @@ func TestHelpFitsATerminal(t *testing.T) {
 }
 
 func TestEveryFlagOfServeIsInOneGroup(t *testing.T) {
+	skip.UnderRace(t)
 	serve, _, err := rootCommand().Find([]string{"serve"})
 	require.NoError(t, err)
 	serve.InitDefaultHelpFlag()
@@ -59,11 +60,13 @@ func TestEveryFlagOfServeIsInOneGroup(t *testing.T) {
 }
 
 func TestHelpListsCommandsByTask(t *testing.T) {
+	skip.UnderRace(t)
 	text := helpOf(t, rootCommand())
 	assert.Regexp(t, `(?s)Start with.*\nGetting Started Commands:\n  dev .*\nAdditional Commands:\n  bench [^\n]*\n  completion [^\n]*\n  help [^\n]*\n  version [^\n]*\n\n`, text)
 }
 
 func TestOnlyHelpAllListsTheCommandsForManualSetups(t *testing.T) {
+	skip.UnderRace(t)
 	var omitted []string
 	for _, command := range allCommands(rootCommand())[1:] {
 		if command.Hidden {
@@ -81,6 +84,7 @@ func TestOnlyHelpAllListsTheCommandsForManualSetups(t *testing.T) {
 }
 
 func TestKubectlsFlagsAreWhereTheyApply(t *testing.T) {
+	skip.UnderRace(t)
 	for _, command := range allCommands(rootCommand()) {
 		if flags := command.Flags(); flags.Lookup("kubeconfig") != nil {
 			assert.NotNil(t, flags.Lookup("context"), command.CommandPath())
@@ -92,6 +96,7 @@ func TestKubectlsFlagsAreWhereTheyApply(t *testing.T) {
 }
 
 func TestAMistakeOnTheCommandLineSaysWhatToDo(t *testing.T) {
+	skip.UnderRace(t)
 	for line, want := range map[string]string{
 		"backup file --kubeconfig x": "Did you mean this?\n\tleasehold snapshot save FILE\n",
 		"restore --help":             "\tleasehold snapshot restore\n",

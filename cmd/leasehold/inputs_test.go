@@ -1,5 +1,3 @@
-//test:norace
-
 package main
 
 import (
@@ -22,6 +20,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/backup"
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/internal/admin"
 	"github.com/leasehold/leasehold/cmd/internal/kubeconfig"
 	"github.com/leasehold/leasehold/fsm"
@@ -29,6 +28,7 @@ import (
 )
 
 func TestNoCommandReadsADeviceWithoutEnd(t *testing.T) {
+	skip.UnderRace(t)
 	const zero = "/dev/zero"
 	for _, line := range []string{
 		"serve --config", "status --config", "status --kubeconfig", "leases --kubeconfig", "cluster members --kubeconfig", "bench --kubeconfig",
@@ -40,12 +40,14 @@ func TestNoCommandReadsADeviceWithoutEnd(t *testing.T) {
 }
 
 func TestAliasesInTheConfigurationAreBounded(t *testing.T) {
+	skip.UnderRace(t)
 	file := filepath.Join(t.TempDir(), "serve.yaml")
 	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, "id: &s %s\njoin: [%s]", strings.Repeat("x", 500_000), strings.Repeat("*s,", 20)), 0o600))
 	assert.Contains(t, failing(t, nil, "serve", "--config", file), "after expanding its YAML aliases")
 }
 
 func TestAFailureDoesNotWaitForANamedPipeAgain(t *testing.T) {
+	skip.UnderRace(t)
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	require.NoError(t, syscall.Mkfifo(pipe, 0o600))
 	go func() { assert.NoError(t, os.WriteFile(pipe, []byte("log-format: json"), 0o600)) }()
@@ -62,6 +64,7 @@ func backupFrom(t *testing.T, node string) string {
 }
 
 func TestWhatServersAndFilesSayIsEscaped(t *testing.T) {
+	skip.UnderRace(t)
 	const bad = "x\x1b[2J\r\u009b\u202e\nforged"
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer, known := map[string]any{
@@ -94,6 +97,7 @@ func TestWhatServersAndFilesSayIsEscaped(t *testing.T) {
 }
 
 func TestServeEscapesTextFromItsConfiguration(t *testing.T) {
+	skip.UnderRace(t)
 	const bad = "x\x1b[2J\x7f\u009b\u202e\x9b"
 	s := newStartable(t)
 	s.settle()
@@ -110,6 +114,7 @@ func TestServeEscapesTextFromItsConfiguration(t *testing.T) {
 }
 
 func TestUnprintableNamesAreRefusedUnlessANodeHasStoredThem(t *testing.T) {
+	skip.UnderRace(t)
 	s := newStartable(t)
 	s.settle()
 	odd := s.lines["initial-cluster"] + ",n\x1b2=127.0.0.1:1"
@@ -130,6 +135,7 @@ func TestUnprintableNamesAreRefusedUnlessANodeHasStoredThem(t *testing.T) {
 }
 
 func TestRootGivesTheNodesFilesToTheNodesUser(t *testing.T) {
+	skip.UnderRace(t)
 	if os.Geteuid() != 0 {
 		t.Skip("needs root")
 	}
@@ -178,6 +184,7 @@ func TestRootGivesTheNodesFilesToTheNodesUser(t *testing.T) {
 }
 
 func TestRepairNamesTheFlagForAMissingDataDirectory(t *testing.T) {
+	skip.UnderRace(t)
 	s := newStartable(t)
 	s.settle()
 	_, err := program.Run(t, "repair", "--config", s.path("serve.yaml"))
@@ -186,6 +193,7 @@ func TestRepairNamesTheFlagForAMissingDataDirectory(t *testing.T) {
 }
 
 func TestRecoveryCommandsNameTheMistakeAndChangeNothing(t *testing.T) {
+	skip.UnderRace(t)
 	s := newStartable(t)
 	s.settle()
 	require.NoError(t, os.Mkdir(s.path("data"), 0o700))

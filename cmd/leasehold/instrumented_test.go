@@ -1,6 +1,3 @@
-//test:untimed
-//test:norace
-
 package main
 
 import (
@@ -13,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 // builtWith returns this command's binary, built with further arguments.
@@ -59,6 +58,7 @@ func marks(t *testing.T) []string {
 }
 
 func TestReleasesHoldNothingOfTheSeededFaults(t *testing.T) {
+	skip.Slow(t)
 	release, instrumented := builtWith(t), builtWith(t, "-tags", "jepsenbugs,grpcnotrace")
 	for _, mark := range marks(t) {
 		assert.False(t, bytes.Contains(release, []byte(mark)), "the release says %s", mark)
@@ -68,6 +68,7 @@ func TestReleasesHoldNothingOfTheSeededFaults(t *testing.T) {
 
 // A template calls methods by name, so the linker would keep 8 MB of unused ones.
 func TestReleasesExecuteNoTemplate(t *testing.T) {
+	skip.Slow(t)
 	binary := builtWith(t, "-tags", "grpcnotrace", "-ldflags=-s -w")
 	assert.False(t, bytes.Contains(binary, []byte("text/template.(*state).evalField")))
 }

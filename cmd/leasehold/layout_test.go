@@ -1,5 +1,3 @@
-//test:norace
-
 package main
 
 import (
@@ -13,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 const (
@@ -98,6 +98,7 @@ func listPackages(t *testing.T) (packages []goPackage) {
 
 // Go cannot hide the packages of the other top-level directories, because these import each other.
 func TestLayoutOnlyThePublicPackagesOfCmdCanBeImported(t *testing.T) {
+	skip.UnderRace(t)
 	for _, p := range listPackages(t) {
 		dir := dirOf(p.ImportPath)
 		hidden := p.Name == "main" || strings.Contains(dir, "/internal/") || strings.HasPrefix(dir, suitesDir)
@@ -108,6 +109,7 @@ func TestLayoutOnlyThePublicPackagesOfCmdCanBeImported(t *testing.T) {
 }
 
 func TestLayoutEachDirectoryOfInternalIsACommand(t *testing.T) {
+	skip.UnderRace(t)
 	source, err := os.ReadFile("main.go")
 	require.NoError(t, err)
 	directories, err := os.ReadDir("internal")
@@ -120,6 +122,7 @@ func TestLayoutEachDirectoryOfInternalIsACommand(t *testing.T) {
 }
 
 func TestLayoutSharedCodeHasSeveralUsers(t *testing.T) {
+	skip.UnderRace(t)
 	packages := listPackages(t)
 	users := map[string]map[string]bool{} // the commands that depend on each package
 	for _, p := range packages {
@@ -142,12 +145,14 @@ func TestLayoutSharedCodeHasSeveralUsers(t *testing.T) {
 }
 
 func TestLayoutImportsGoDown(t *testing.T) {
+	skip.UnderRace(t)
 	for _, p := range listPackages(t) {
 		assert.Empty(t, forbiddenImports(p))
 	}
 }
 
 func TestLayoutCheckSeesAnUpwardImport(t *testing.T) {
+	skip.UnderRace(t)
 	upward := goPackage{ImportPath: module + "/fsm", Imports: []string{"fmt", module + "/cluster"}}
 	assert.Len(t, forbiddenImports(upward), 1)
 
@@ -165,6 +170,7 @@ func TestLayoutCheckSeesAnUpwardImport(t *testing.T) {
 }
 
 func TestLayoutCheckSeesABannedImport(t *testing.T) {
+	skip.UnderRace(t)
 	for from, to := range map[string]string{
 		"cluster/internal/rpc":         module + "/cluster",
 		"httpapi/controllers":          module + "/httpapi",
@@ -180,6 +186,7 @@ func TestLayoutCheckSeesABannedImport(t *testing.T) {
 }
 
 func TestLayoutTopLevelHoldsOnlyWhatIsAllowed(t *testing.T) {
+	skip.UnderRace(t)
 	tracked, err := exec.Command("git", "-C", "../..", "ls-tree", "--name-only", "HEAD").Output()
 	if err != nil {
 		// An unpacked source archive has no git repository. It has no other files, so list the directory.

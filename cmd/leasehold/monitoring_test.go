@@ -1,5 +1,3 @@
-//test:norace
-
 package main
 
 import (
@@ -14,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 )
 
@@ -23,6 +22,7 @@ type alertRule struct {
 }
 
 func TestEachAlertLinksToItsRunbook(t *testing.T) {
+	skip.UnderRace(t)
 	const page = "docs/operations/alerts.md"
 	runbooks, rules := manual.Read(t, repository, page), alertRules(t)
 	for _, rule := range rules {
@@ -39,6 +39,7 @@ func TestEachAlertLinksToItsRunbook(t *testing.T) {
 }
 
 func TestEachAlertHasACaseThatFiresAndOneThatIsSilent(t *testing.T) {
+	skip.UnderRace(t)
 	var file struct {
 		Tests []struct {
 			Checks []struct {
@@ -62,6 +63,7 @@ func TestEachAlertHasACaseThatFiresAndOneThatIsSilent(t *testing.T) {
 }
 
 func TestAlertsPanelsAndRunbooksUseMetricsOfTheReference(t *testing.T) {
+	skip.UnderRace(t)
 	reference := manual.Read(t, repository, "docs", "reference", "metrics.md").Text
 	metric := regexp.MustCompile(`\b(leasehold|apiserver)_\w+`)
 	for _, file := range []string{

@@ -1,5 +1,3 @@
-//test:norace
-
 package main
 
 import (
@@ -13,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/internal/staticpod"
 	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 )
@@ -20,6 +19,7 @@ import (
 // TestPagesShowValidCommandLines parses each call of leasehold in the shell examples of the documentation.
 // Package e2e also runs the procedures.
 func TestPagesShowValidCommandLines(t *testing.T) {
+	skip.UnderRace(t)
 	call := regexp.MustCompile(`(?m)^ *(?:sudo -u \w+ )?leasehold ([^#|&>\n]+)`)
 	plain := strings.NewReplacer("\\\n", "", " ...", "")
 	seen := 0
@@ -38,11 +38,13 @@ func TestPagesShowValidCommandLines(t *testing.T) {
 }
 
 func TestPagesNameTheImageThatTheManifestUses(t *testing.T) {
+	skip.UnderRace(t)
 	text := manual.Read(t, repository, "docs", "migrate", "kubeadm.md").Text
 	assert.Equal(t, []string{staticpod.Default().Image}, slices.Compact(regexp.MustCompile(`localhost/leasehold:v\S+`).FindAllString(text, -1)))
 }
 
 func TestPageShowsCompiledCode(t *testing.T) {
+	skip.UnderRace(t)
 	var sources string
 	for _, file := range []string{"leaselock/example_test.go", "test/e2e/mover/main.go"} {
 		text, err := os.ReadFile(file)
@@ -61,6 +63,7 @@ func TestPageShowsCompiledCode(t *testing.T) {
 
 // Package leaselock tests that the timings in this row are safe.
 func TestPageOnElectionsUsesTheAdvisedTimings(t *testing.T) {
+	skip.UnderRace(t)
 	program := manual.Read(t, repository, "docs/develop/leader-election.md").Code("go", "leaderelection.RunOrDie")
 	row := "\n| off |"
 	for _, field := range []string{"LeaseDuration", "RenewDeadline", "RetryPeriod"} {

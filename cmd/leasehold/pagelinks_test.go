@@ -1,5 +1,3 @@
-//test:norace
-
 package main
 
 import (
@@ -12,11 +10,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 )
 
 // TestLinksInPagesLeadSomewhere follows every relative link in the Markdown files, to its file and to its anchor.
 func TestLinksInPagesLeadSomewhere(t *testing.T) {
+	skip.UnderRace(t)
 	pageCode, pageLink := regexp.MustCompile("`[^`]*`"), regexp.MustCompile(`\]\(([^()\s]+)\)`)
 	followed, anchors := 0, make(map[string][]string)
 	for _, page := range markdownPages(t) {

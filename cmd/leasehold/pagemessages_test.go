@@ -1,5 +1,3 @@
-//test:norace
-
 package main
 
 import (
@@ -17,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 )
 
@@ -36,6 +35,7 @@ var foreignMessages = []string{
 }
 
 func TestPagesOnTroubleshootingQuoteMessagesThatExist(t *testing.T) {
+	skip.UnderRace(t)
 	var quoted []string
 	for _, page := range []string{"docs/operations/troubleshooting.md", "docs/reference/errors.md"} {
 		quoted = append(quoted, quotedMessages(manual.Read(t, repository, page))...)

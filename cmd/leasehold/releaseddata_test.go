@@ -1,5 +1,3 @@
-//test:norace
-
 package main
 
 import (
@@ -21,6 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/internal/admin"
 	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev"
@@ -50,6 +49,7 @@ var quiet = []string{"--publish-identity=false", "--coordinated-leader-election=
 // The server is built without the race detector, which can report a race of the Raft library when a leader upgrades the configuration
 // (docs/decisions/0023-votes-belong-to-directories.md).
 func TestDataOfEveryReleaseAreServed(t *testing.T) {
+	skip.UnderRace(t)
 	server, err := devtest.Server()
 	require.NoError(t, err)
 	for _, release := range releases(t) {
@@ -71,6 +71,7 @@ func TestDataOfEveryReleaseAreServed(t *testing.T) {
 }
 
 func TestBackupsOfEveryReleaseBeginANewCluster(t *testing.T) {
+	skip.UnderRace(t)
 	for _, release := range releases(t) {
 		file := filepath.Join(release, "backup")
 		if _, err := os.Stat(file); os.IsNotExist(err) {

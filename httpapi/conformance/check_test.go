@@ -1,5 +1,3 @@
-//test:norace
-
 package conformance
 
 import (
@@ -10,9 +8,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 func TestEachRequestGoesToTheNextNode(t *testing.T) {
+	skip.UnderRace(t)
 	t.Parallel()
 	corpus := openStory(t)
 	behind := honest()
@@ -32,6 +33,7 @@ func exceptionFor(name string, answer Answer) Exception {
 }
 
 func TestAnExceptionExplainsItsOwnAnswerAlone(t *testing.T) {
+	skip.UnderRace(t)
 	t.Parallel()
 	corpus := openStory(t)
 	instead := corpus.answers["story/write"][1]
@@ -80,6 +82,7 @@ func TestAnExceptionExplainsItsOwnAnswerAlone(t *testing.T) {
 }
 
 func TestExceptionsThatCanNeverOccurAreRefused(t *testing.T) {
+	skip.UnderRace(t)
 	t.Parallel()
 	corpus := openStory(t)
 	answer := corpus.answers["story/write"][0]
@@ -98,6 +101,7 @@ func TestExceptionsThatCanNeverOccurAreRefused(t *testing.T) {
 }
 
 func TestEveryDifferenceIsALineAndTheTotalsComeLast(t *testing.T) {
+	skip.UnderRace(t)
 	t.Parallel()
 	told := honest()
 	said := told.replies["DELETE /none"]
@@ -121,6 +125,7 @@ func TestEveryDifferenceIsALineAndTheTotalsComeLast(t *testing.T) {
 }
 
 func TestABusyServerIsAskedAgain(t *testing.T) {
+	skip.UnderRace(t)
 	t.Parallel()
 	corpus := openStory(t)
 	report := func(name string, code int, retryAfter string, times int64) *Report {
@@ -156,6 +161,7 @@ func TestABusyServerIsAskedAgain(t *testing.T) {
 }
 
 func TestOnceFailsACaseWhoseOutcomeIsUnknown(t *testing.T) {
+	skip.UnderRace(t)
 	t.Parallel()
 	told := honest()
 	told.refusal = http.StatusGatewayTimeout
@@ -172,6 +178,7 @@ func TestOnceFailsACaseWhoseOutcomeIsUnknown(t *testing.T) {
 }
 
 func TestACheckOfNothingIsNone(t *testing.T) {
+	skip.UnderRace(t)
 	t.Parallel()
 	corpus := openStory(t)
 	fine := Server{URLs: []string{"https://127.0.0.1:1"}, Token: "admin", UserToken: "user"}

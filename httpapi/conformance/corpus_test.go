@@ -1,5 +1,3 @@
-//test:norace
-
 package conformance
 
 import (
@@ -10,9 +8,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 func TestCorpusThatDoesNotFitTogetherIsRefused(t *testing.T) {
+	skip.UnderRace(t)
 	t.Parallel()
 	const oneCase, oneAnswer = "- name: a\n  steps: [{do: GET /}]\n", `{"a":[{"step":1,"status":200}]}`
 	for fault, files := range map[string]map[string]string{
@@ -37,6 +38,7 @@ func TestCorpusThatDoesNotFitTogetherIsRefused(t *testing.T) {
 
 // The API page must list the same differences as the check.
 func TestEveryExceptionIsDocumented(t *testing.T) {
+	skip.UnderRace(t)
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/reference/api.md")
 	require.NoError(t, err)
@@ -52,6 +54,7 @@ func TestEveryExceptionIsDocumented(t *testing.T) {
 
 // Without this test, a mismatch between a case's steps and its recorded answers would appear only when the case runs.
 func TestRecordedAnswersAreOfStepsThatHaveAnswers(t *testing.T) {
+	skip.UnderRace(t)
 	t.Parallel()
 	for _, open := range []func() (*Corpus, error){Recorded, Gated} {
 		corpus, err := open()

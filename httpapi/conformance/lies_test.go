@@ -1,5 +1,3 @@
-//test:norace
-
 package conformance
 
 import (
@@ -9,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 // A lie is a change to an answer of the honest stage, with the differences that it must cause: the case, and the place in the answer.
@@ -50,6 +50,7 @@ func sends(name, value string) func(*reply) {
 }
 
 func TestEveryLieIsNoticed(t *testing.T) {
+	skip.UnderRace(t)
 	t.Parallel()
 	corpus := openStory(t)
 	for about, lie := range map[string]lie{
@@ -159,6 +160,7 @@ func TestEveryLieIsNoticed(t *testing.T) {
 }
 
 func TestTheTruthIsTakenForTheTruth(t *testing.T) {
+	skip.UnderRace(t)
 	t.Parallel()
 	assert.Empty(t, noticedIn(t, openStory(t), "", honest().open(t)))
 }
@@ -166,6 +168,7 @@ func TestTheTruthIsTakenForTheTruth(t *testing.T) {
 // Uids, versions and random names may differ from run to run. A list's version may be any later one, an age any age, and unordered lists
 // may have any order.
 func TestWhatMayDifferIsNoDifference(t *testing.T) {
+	skip.UnderRace(t)
 	t.Parallel()
 	told := honest()
 	for scene, changes := range map[string][]func(*reply){

@@ -1,5 +1,3 @@
-//test:extended
-
 package check_test
 
 import (

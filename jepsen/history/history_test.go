@@ -1,5 +1,3 @@
-//test:extended
-
 package history_test
 
 import (

@@ -1,5 +1,3 @@
-//test:untimed
-
 package sim
 
 import (

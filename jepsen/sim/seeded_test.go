@@ -1,7 +1,5 @@
 //go:build jepsenbugs
 
-//test:untimed
-
 package sim
 
 import (

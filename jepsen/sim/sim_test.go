@@ -1,11 +1,10 @@
-//test:untimed
-
 package sim
 
 import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"os"
 	"testing"
 	"time"
@@ -22,6 +21,10 @@ const asCommand = "LEASEHOLD_SIM_AS_COMMAND"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asCommand) == "" {
+		flag.Parse()
+		if testing.Short() {
+			return
+		}
 		os.Exit(m.Run())
 	}
 	r, err := Run(context.Background(), Options{Seed: 1, Hours: 1.0 / 30, Nodes: 3})

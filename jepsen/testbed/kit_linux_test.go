@@ -3,6 +3,7 @@ package testbed_test
 import (
 	"cmp"
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"io/fs"
@@ -40,6 +41,10 @@ var visitServer = sync.OnceValue(func() error {
 })
 
 func TestMain(m *testing.M) {
+	flag.Parse()
+	if testing.Short() {
+		return
+	}
 	if err := testbed.Enter(testbed.Mode(cmp.Or(os.Getenv(sceneMode), string(testbed.Auto)))); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)

@@ -1,5 +1,3 @@
-//test:extended
-
 package testbed_test
 
 import (

@@ -18,6 +18,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 var (
@@ -137,10 +139,8 @@ func pageNumbers(file []byte, pages []int) map[int]bool {
 // If a byte of the log's file other than a page number is changed, or the file is cut off anywhere, a start returns an
 // error with the name of the file, or the node reads what was written. It never panics, neither here nor in a goroutine
 // of bolt's, which would end this test.
-//
-//test:extended
-//test:norace
 func TestADamagedLogIsRefusedByNameOrReadAsItWas(t *testing.T) {
+	skip.Slow(t)
 	t.Run("6 entries in segments", func(t *testing.T) { testDamagedLog(t, 6, mustOpenWithSmallSegments) })
 	t.Run("5 entries", func(t *testing.T) { testDamagedLog(t, 5, mustOpenUnmigrated) })
 	t.Run("300 entries", func(t *testing.T) { testDamagedLog(t, 300, mustOpenUnmigrated) })
@@ -324,10 +324,8 @@ func TestADamagedSnapshotIsRefusedByNameOrReadAsItWas(t *testing.T) {
 }
 
 // A file that bolt has written is never refused, whatever the operations on it were.
-//
-//test:extended
-//test:norace
 func TestALogThatIsWholeIsNeverRefused(t *testing.T) {
+	skip.Slow(t)
 	rapid.Check(t, func(r *rapid.T) {
 		dir, err := os.MkdirTemp("", "whole")
 		require.NoError(t, err)

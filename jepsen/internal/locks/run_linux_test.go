@@ -1,5 +1,3 @@
-//test:extended
-
 package locks
 
 import (

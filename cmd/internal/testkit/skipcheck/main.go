@@ -3,6 +3,7 @@
 //	skipcheck LIST [ARGUMENTS OF GO TEST]
 //
 // Each line of LIST has a package below the repository's root, a test, and the reason. A * in the test stands for any text without a slash.
+// The skips of package skip need no line.
 package main
 
 import (
@@ -16,6 +17,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 const module = "github.com/leasehold/leasehold/"
@@ -48,7 +51,7 @@ func run(list string, arguments []string, out io.Writer) error {
 	skipped := printResults(events, out, slices.Contains(arguments, "-v"))
 	problems := []error{command.Wait()}
 	for _, s := range skipped {
-		if !slices.ContainsFunc(allowed, s.matches) {
+		if !strings.Contains(s.output, skip.Reason) && !slices.ContainsFunc(allowed, s.matches) {
 			problems = append(problems, fmt.Errorf("%s %s skipped, and %s does not list it:\n%s", s.pkg, s.name, list, s.output))
 		}
 	}
@@ -81,14 +84,14 @@ func readList(file string) ([]test, error) {
 	return patterns, nil
 }
 
-type skip struct {
+type skippedTest struct {
 	test
 	output string
 }
 
 // printResults reads the events of go test -json to their end, and returns the tests that skipped. Like go test, it prints the output of
 // tests that pass only if verbose is set.
-func printResults(events io.Reader, out io.Writer, verbose bool) (skipped []skip) {
+func printResults(events io.Reader, out io.Writer, verbose bool) (skipped []skippedTest) {
 	type running struct {
 		test
 		output strings.Builder
@@ -123,7 +126,7 @@ func printResults(events io.Reader, out io.Writer, verbose bool) (skipped []skip
 		output := current.output.String()
 		switch {
 		case t.name != "" && event.Action == "skip":
-			skipped = append(skipped, skip{t, output})
+			skipped = append(skipped, skippedTest{t, output})
 		case t.name == "" && event.Action == "fail":
 			for _, r := range open { // a panic or a timeout leaves tests without a result
 				if r.pkg == t.pkg {

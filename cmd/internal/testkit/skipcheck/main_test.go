@@ -1,5 +1,3 @@
-//test:untimed
-
 package main
 
 import (
@@ -10,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 const sample = `package sample
@@ -24,9 +24,11 @@ func TestFails(t *testing.T)   { t.Error("the sum is wrong") }
 func TestExits(t *testing.T)   { t.Log("last words"); os.Exit(3) }
 func TestListed(t *testing.T)  { t.Run("one", func(t *testing.T) { t.Skip() }) }
 func TestSkips(t *testing.T)   { t.Skip("no browser") }
+func TestSlow(t *testing.T)    { t.Skip("` + skip.Reason + `") }
 `
 
 func TestOnlyPassesAndListedSkipsSucceed(t *testing.T) {
+	skip.Slow(t)
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.CopyFS(".", fstest.MapFS{
 		"go.mod":                {Data: []byte("module " + strings.TrimSuffix(module, "/") + "\ngo 1.26\n")},
@@ -41,7 +43,7 @@ func TestOnlyPassesAndListedSkipsSucceed(t *testing.T) {
 		return out.String(), err
 	}
 
-	out, err := check("-run", "Passes|Listed", "./sample")
+	out, err := check("-run", "Passes|Listed|Slow", "./sample")
 	require.NoError(t, err)
 	assert.Regexp(t, `^ok  \t\S+/sample\t.*\n$`, out)
 	out, err = check("-v", "-run", "Passes", "./sample")

@@ -1,5 +1,3 @@
-//test:untimed
-
 package main
 
 import (
@@ -9,9 +7,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 func TestATestThatNeedsLinuxCompilesOnlyForLinux(t *testing.T) {
+	skip.Slow(t)
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"go.mod":    "module example.org/a\n",

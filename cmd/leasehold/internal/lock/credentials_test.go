@@ -1,5 +1,3 @@
-//test:extended
-
 package lock
 
 import (
@@ -8,9 +6,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 func TestEachCauseOfAFailedReloadIsReportedOnce(t *testing.T) {
+	skip.Slow(t)
 	const perDay = int(warnEvery / reloadPeriod)
 	// Each letter is a reload that fails with this message, and a dot is one that succeeds.
 	for name, c := range map[string]struct{ reloads, warnings string }{

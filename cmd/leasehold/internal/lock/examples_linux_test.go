@@ -1,5 +1,3 @@
-//test:extended
-
 package lock
 
 import (
@@ -16,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 )
@@ -84,6 +83,7 @@ func (s *scene) journal() {
 
 // A job runs if its key sorts after the previous one. This tries every hour of a year as the time of the job.
 func TestTheDocumentedKeysSkipNoRun(t *testing.T) {
+	skip.Slow(t)
 	text := example
 	for _, page := range []string{"develop/distributed-locks.md", "reference/lock.md"} {
 		text += strings.ReplaceAll(manual.Read(t, "../../../../docs", page).Text, `\%`, "%")

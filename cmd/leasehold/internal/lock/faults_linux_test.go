@@ -1,6 +1,3 @@
-//test:extended
-//test:norace
-
 package lock
 
 import (
@@ -29,12 +26,14 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 	"k8s.io/klog/v2"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/guard"
 )
 
 // TestLock runs the real program with real durations. It judges by what the commands write, and only logs how long things took.
 func TestLock(t *testing.T) {
+	skip.Slow(t)
 	s := startServer(t)
 	scenes := map[string]func(*scene){
 		"ACleanExitHandsOver":                      func(s *scene) { s.t.Log("after", s.cleanHandOver()) },

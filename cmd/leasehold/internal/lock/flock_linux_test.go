@@ -1,5 +1,3 @@
-//test:extended
-
 package lock
 
 import (
@@ -15,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 // job is a row of the comparison with flock.
@@ -37,8 +37,8 @@ type result struct {
 	survivors string
 }
 
-//test:norace
 func TestJobsRunAsUnderFlock(t *testing.T) {
+	skip.Slow(t)
 	scenes := maps.Clone(unkillables)
 	for name, j := range jobs {
 		scenes[name+"/flock"] = func(s *scene) { s.runJob(j, "flock lockfile", j.want, "") }
@@ -63,6 +63,7 @@ func TestJobsRunAsUnderFlock(t *testing.T) {
 }
 
 func TestTheReferenceListsEachDifferenceFromFlock(t *testing.T) {
+	skip.Slow(t)
 	page, err := os.ReadFile("../../../../docs/reference/lock.md")
 	require.NoError(t, err)
 	table := regexp.MustCompile(`(?s)## Differences from flock\n.*?---\|\n(.*?)\n\n`).FindSubmatch(page)

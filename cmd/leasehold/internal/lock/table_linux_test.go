@@ -1,5 +1,3 @@
-//test:extended
-
 package lock
 
 import (
@@ -16,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/guard"
 )
@@ -29,6 +28,7 @@ type tool struct {
 
 // TestTable prints the table of docs/reference/measurements.md; make lock-table runs it. It asserts no time.
 func TestTable(t *testing.T) {
+	skip.Slow(t)
 	etcdctl := os.Getenv("LEASEHOLD_LOCK_ETCDCTL") // the program and its flags for TLS
 	if etcdctl == "" {
 		t.Skip("make lock-table runs this")

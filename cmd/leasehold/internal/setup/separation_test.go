@@ -1,5 +1,3 @@
-//test:norace
-
 package setup
 
 import (

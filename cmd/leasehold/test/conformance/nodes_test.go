@@ -1,6 +1,3 @@
-//test:extended
-//test:norace
-
 package conformance
 
 import (
@@ -8,11 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/httpapi/conformance"
 )
 
 // TestThreeNodes runs the recorded cases against a cluster with the settings of the recorded server.
 func TestThreeNodes(t *testing.T) {
+	skip.Slow(t)
 	t.Parallel()
 	corpus, err := conformance.Recorded()
 	require.NoError(t, err)
@@ -21,6 +20,7 @@ func TestThreeNodes(t *testing.T) {
 
 // TestGatedThreeNodes runs the cases that need feature gates, and a server without anonymous requests.
 func TestGatedThreeNodes(t *testing.T) {
+	skip.Slow(t)
 	t.Parallel()
 	corpus, err := conformance.Gated()
 	require.NoError(t, err)

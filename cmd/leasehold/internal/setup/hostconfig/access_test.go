@@ -1,15 +1,15 @@
-//test:extended
-//test:norace
-
 package hostconfig
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 func TestAnAccessSettingFromOneHostIsAdoptedForAllNodes(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.edit("a", "serve.yaml", "tls-min-version: VersionTLS13")
 	s.deliver(s.adopt("abc"))
@@ -18,6 +18,7 @@ func TestAnAccessSettingFromOneHostIsAdoptedForAllNodes(t *testing.T) {
 }
 
 func TestAccessSettingsOfOneNodeAreDeliveredWithAWarning(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.add("pki/config/n1/serve.yaml", "tls-min-version: VersionTLS13\nlog-level: debug")
 	s.add("pki/config/n2/rights/team.yaml", binding("app"))

@@ -1,6 +1,3 @@
-//test:extended
-//test:norace
-
 package hostconfig
 
 import (
@@ -9,10 +6,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
 )
 
 func TestAdoptionKeepsTheEditsOfAFormerInstallation(t *testing.T) {
+	skip.Slow(t)
 	s := recordedSite(t, "v0.4.0")
 	s.refuses("config bundle", "config adopt` first")
 	s.run("pki init --dir corp")
@@ -47,6 +46,7 @@ func TestAdoptionKeepsTheEditsOfAFormerInstallation(t *testing.T) {
 }
 
 func TestAdoptionSpreadsNoPermissionThatTheHostsDisagreeAbout(t *testing.T) {
+	skip.Slow(t)
 	s := recordedSite(t, "v0.4.0")
 	s.edit("bc", "rights/former.yaml", binding("gone"))
 	s.refuses(s.adopt("ab"), "rights/former.yaml: version 1 in n2; missing in n1")
@@ -62,6 +62,7 @@ func TestAdoptionSpreadsNoPermissionThatTheHostsDisagreeAbout(t *testing.T) {
 }
 
 func TestLaterAdoptionMergesWithChangesInTheSource(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.add("pki/config/rights/one.yaml", binding("one"))
 	s.add("pki/config/rights/two.yaml", binding("two"))
@@ -84,6 +85,7 @@ func TestLaterAdoptionMergesWithChangesInTheSource(t *testing.T) {
 }
 
 func TestAdoptionWithoutThePackageKeepsEachNodesPaths(t *testing.T) {
+	skip.Slow(t)
 	t.Chdir(t.TempDir())
 	s := site{t}
 	s.run("init --no-package a")
@@ -99,6 +101,7 @@ func TestAdoptionWithoutThePackageKeepsEachNodesPaths(t *testing.T) {
 }
 
 func TestFormerInstallationIsRenewedAndAdoptedBeforeOtherChanges(t *testing.T) {
+	skip.Slow(t)
 	s := recordedSite(t, "v0.4.0")
 	s.run("pki renew")
 	assert.Regexp(t, `(?s)config export.*config adopt.*config deliver .* a.bundle b.bundle d.bundle`, s.run("init --join d --replace n3"))
@@ -111,6 +114,7 @@ func TestFormerInstallationIsRenewedAndAdoptedBeforeOtherChanges(t *testing.T) {
 }
 
 func TestAdoptionRejectsTheFilesOfAnotherClusterAndPathsOutsideTheNode(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	command := s.adopt("a")
 	s.sh(`sed 's#"leasehold/revoked.txt"#"leasehold/../revoked.txt"#g' a.json >edited; mv edited a.json`)
@@ -123,6 +127,7 @@ func TestAdoptionRejectsTheFilesOfAnotherClusterAndPathsOutsideTheNode(t *testin
 }
 
 func TestAdoptionRejectsAHostWithAnotherRevocationFileOrWithoutTheClustersCA(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.sh("sed 's/revoked.txt/other.txt/' a/etc/leasehold/serve.yaml >edited; mv edited a/etc/leasehold/serve.yaml; touch a/etc/leasehold/other.txt")
 	s.refuses(s.adopt("a"), "move the revocation list to")
@@ -131,6 +136,7 @@ func TestAdoptionRejectsAHostWithAnotherRevocationFileOrWithoutTheClustersCA(t *
 }
 
 func TestAdoptionMovesNoOtherHostsDataDirectory(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.sh(`sed -i.bak 's,^data-dir.*,data-dir: /mnt/ssd,' [ab]/etc/leasehold/serve.yaml`)
 	s.deliver(s.adopt("abc"))
@@ -139,6 +145,7 @@ func TestAdoptionMovesNoOtherHostsDataDirectory(t *testing.T) {
 }
 
 func TestEtcdProxyFollowsEtcdListen(t *testing.T) {
+	skip.Slow(t)
 	t.Chdir(t.TempDir())
 	s := site{t}
 	s.run("pki init --dir k/etcd")
@@ -148,6 +155,7 @@ func TestEtcdProxyFollowsEtcdListen(t *testing.T) {
 }
 
 func TestLateHostDoesNotSilentlyGainPermissions(t *testing.T) {
+	skip.Slow(t)
 	s := recordedSite(t, "v0.4.0")
 	s.edit("a", "rights/former.yaml", binding("gone"))
 	s.run(s.adopt("a"))
@@ -158,6 +166,7 @@ func TestLateHostDoesNotSilentlyGainPermissions(t *testing.T) {
 }
 
 func TestRestoredBackupAdoptsAfterARotationHasStarted(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.sh("cp -a pki backup")
 	s.add("pki/config/rights/app.yaml", binding("app"))
@@ -172,6 +181,7 @@ func TestRestoredBackupAdoptsAfterARotationHasStarted(t *testing.T) {
 }
 
 func TestRemovedCAIsNotSilentlyTrusted(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.run("pki init --dir corp")
 	old, corp := s.sh("cat pki/ca.crt"), s.sh("cat corp/ca.crt")
@@ -186,6 +196,7 @@ func TestRemovedCAIsNotSilentlyTrusted(t *testing.T) {
 }
 
 func TestOnlyAHostThatMissedARotationIsToldToForce(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.sh("cp -a pki backup")
 	for _, phase := range []string{"start", "switch", "finish"} {
@@ -199,6 +210,7 @@ func TestOnlyAHostThatMissedARotationIsToldToForce(t *testing.T) {
 }
 
 func TestProxyKeepsAPathThatStartsLikeTheDefault(t *testing.T) {
+	skip.Slow(t)
 	s := recordedSite(t, "v0.4.0")
 	s.sh(`sed -i.bak 's/ca.crt/&.corp/' ?/etc/*/proxy.env; for ca in ?/etc/*-proxy/ca.crt; do cp $ca $ca.corp; done`)
 	s.deliver(s.adopt("abc"))
@@ -206,6 +218,7 @@ func TestProxyKeepsAPathThatStartsLikeTheDefault(t *testing.T) {
 }
 
 func TestOutdatedCopyIsDetectedAfterAChangeWasUndone(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.add("pki/config/rights/gone.yaml", binding("gone"))
 	s.deliver("config bundle")
@@ -219,6 +232,7 @@ func TestOutdatedCopyIsDetectedAfterAChangeWasUndone(t *testing.T) {
 }
 
 func TestRestoredBackupAdoptsLaterRevocations(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.run("kubeconfig --user alice")
 	s.sh("cp -R pki backup")
@@ -229,6 +243,7 @@ func TestRestoredBackupAdoptsLaterRevocations(t *testing.T) {
 }
 
 func TestOutdatedCopyOfTheDirectoryBringsNoPermissionBack(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.add("pki/config/rights/gone.yaml", binding("gone"))
 	s.deliver("config bundle")

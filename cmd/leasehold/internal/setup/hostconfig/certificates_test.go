@@ -1,6 +1,3 @@
-//test:extended
-//test:norace
-
 package hostconfig
 
 import (
@@ -8,11 +5,13 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/internal/revocation"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
 )
 
 func TestRevocationReachesTheHostsAndSparesOtherCertificates(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	for _, c := range []struct {
 		target  string
@@ -41,6 +40,7 @@ func TestRevocationReachesTheHostsAndSparesOtherCertificates(t *testing.T) {
 }
 
 func TestMistakenRevocationChangesNothing(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	ca := revocation.Fingerprint(bundle.Certificates([]byte(s.read("a", "ca.crt")))[0])
 	for args, message := range map[string]string{
@@ -58,6 +58,7 @@ func TestMistakenRevocationChangesNothing(t *testing.T) {
 }
 
 func TestFilesOfEachRotationPhaseWorkWithThoseOfTheNext(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.run("kubeconfig --user app --lock prod/app --group team --days 9 --local-proxy")
 	s.run("kubeconfig --user moved --group system:masters")
@@ -100,6 +101,7 @@ func TestFilesOfEachRotationPhaseWorkWithThoseOfTheNext(t *testing.T) {
 }
 
 func TestRevokingTheAdminAsksForTheCA(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.sh("mv pki/ca.crt pki/ca.key .")
 	s.refuses("pki revoke --user admin", "specify --ca-cert")

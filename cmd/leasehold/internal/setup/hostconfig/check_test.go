@@ -1,6 +1,3 @@
-//test:extended
-//test:norace
-
 package hostconfig
 
 import (
@@ -11,9 +8,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 func TestBundleWithWhichAServiceCannotStartIsRejected(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.sh("mkdir -p a/srv/directory; echo text >a/srv/file")
 	for _, c := range [][3]string{
@@ -39,6 +39,7 @@ func TestBundleWithWhichAServiceCannotStartIsRejected(t *testing.T) {
 }
 
 func TestOutputInADirectoryThatIsDeletedIsRejected(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.sh("ln -s /tmp link")
 	here, err := os.Getwd()
@@ -56,6 +57,7 @@ func TestOutputInADirectoryThatIsDeletedIsRejected(t *testing.T) {
 }
 
 func TestNewPortMustBeFree(t *testing.T) {
+	skip.Slow(t)
 	t.Chdir(t.TempDir())
 	s := site{t}
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
@@ -79,6 +81,7 @@ func TestNewPortMustBeFree(t *testing.T) {
 }
 
 func TestPreviewShowsWhoGainsAndLosesWhat(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	object := func(kind, name, rest string) string {
 		return `{apiVersion: rbac.authorization.k8s.io/v1, kind: ` + kind + `, metadata: {name: "` + name + `", namespace: prod}, ` + rest + "}\n---\n"

@@ -1,6 +1,3 @@
-//test:extended
-//test:norace
-
 package hostconfig
 
 import (
@@ -8,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 // nthSudo runs a command in place of one call of sudo.
@@ -16,6 +15,7 @@ func nthSudo(n int, command string) string {
 }
 
 func TestHostIsUpdatedOnlyIfItConfirms(t *testing.T) {
+	skip.Slow(t)
 	const session = `test "${0##*/}" = scp || `
 	faults := map[string][2]string{ // the content of b.ssh and b.sudo
 		"scp copies nothing":                  {`test "${0##*/}" = ssh || exit 0`},
@@ -45,6 +45,7 @@ func TestHostIsUpdatedOnlyIfItConfirms(t *testing.T) {
 }
 
 func TestPartOfABundleNeedsAConfirmationToo(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.add("b.sudo", "case $* in *--dry-run*) ;; *) exit 0;; esac")
 	s.run("pki renew")
@@ -56,6 +57,7 @@ func TestPartOfABundleNeedsAConfirmationToo(t *testing.T) {
 }
 
 func TestReportWithAProblemConfirmsNoPartOfABundle(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.add("b.sudo", nthSudo(3, `"$@" --root "$HOST_ROOT" | sed 's/^{/{"problems":["unreadable"],/'; exit`))
 	s.run("pki renew")
@@ -63,6 +65,7 @@ func TestReportWithAProblemConfirmsNoPartOfABundle(t *testing.T) {
 }
 
 func TestCommandsOnAHostCannotTakeTheSessionsInput(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.run("kubeconfig --user alice")
 	s.run("pki revoke --user alice")
@@ -72,6 +75,7 @@ func TestCommandsOnAHostCannotTakeTheSessionsInput(t *testing.T) {
 }
 
 func TestStandardErrorNamesTheHostsThatFailedAndWhy(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.run("pki renew")
 	s.add("b.ssh", poweredOff)
@@ -82,6 +86,7 @@ func TestStandardErrorNamesTheHostsThatFailedAndWhy(t *testing.T) {
 
 // Each host waits until the last one has the revocation, so the delivery succeeds only if that one does not wait for them.
 func TestHostsThatHangDoNotDelayARevocationAndMayStillFinish(t *testing.T) {
+	skip.Slow(t)
 	const wait = `until grep -q alice "$HOST_ROOT/../c/etc/leasehold/revoked.txt"; do sleep 0.05; done`
 	for name, files := range map[string]map[string]string{
 		"copy":         {"a.ssh": wait, "b.ssh": wait},

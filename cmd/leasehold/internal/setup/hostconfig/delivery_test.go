@@ -1,6 +1,3 @@
-//test:extended
-//test:norace
-
 package hostconfig
 
 import (
@@ -10,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
-//test:quick
 func TestOneRejectionKeepsTheChangeButNotTheRevocationsFromAllHosts(t *testing.T) {
+	skip.UnderRace(t)
 	s := newConnectedSite(t)
 	s.run("kubeconfig --user alice")
 	s.add("pki/config/serve.yaml", "audit-log-path: /srv/audit")
@@ -38,6 +37,7 @@ func TestOneRejectionKeepsTheChangeButNotTheRevocationsFromAllHosts(t *testing.T
 }
 
 func TestHostThatIsDownOrHangsFailsTheScriptAfterTheOthersHaveTheChange(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.add("pki/config/rights/team.yaml", binding("app"))
 	s.run("config bundle")
@@ -50,6 +50,7 @@ func TestHostThatIsDownOrHangsFailsTheScriptAfterTheOthersHaveTheChange(t *testi
 }
 
 func TestFailedOrInterruptedInstallationReachesNoFurtherHost(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.add("pki/config/rights/team.yaml", binding("app"))
 	s.run("config bundle")
@@ -65,6 +66,7 @@ func TestFailedOrInterruptedInstallationReachesNoFurtherHost(t *testing.T) {
 }
 
 func TestOnlyHostsThatUseTheKeyForEtcdGetIt(t *testing.T) {
+	skip.Slow(t)
 	t.Chdir(t.TempDir())
 	s := site{t}.connected("n1", "n2", "n3")
 	s.run("pki init --dir k/etcd")
@@ -79,6 +81,7 @@ func TestOnlyHostsThatUseTheKeyForEtcdGetIt(t *testing.T) {
 }
 
 func TestDryRunTellsByItsExitCodeAndChangesNothing(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.run("kubeconfig --user worker")
 	s.add("pki/config/rights/team.yaml", binding("worker"))
@@ -98,6 +101,7 @@ func TestDryRunTellsByItsExitCodeAndChangesNothing(t *testing.T) {
 }
 
 func TestDryRunFailsUnlessEveryHostAcceptsItsBundleAndLeavesNoneBehind(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.run("pki renew")
 	s.run("pki node --id n1 --name extra --out a/etc/leasehold --force")
@@ -110,6 +114,7 @@ func TestDryRunFailsUnlessEveryHostAcceptsItsBundleAndLeavesNoneBehind(t *testin
 }
 
 func TestDryRunRevokesNothingWhileAHostHangs(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.run("pki revoke --user alice --force")
 	s.add("a.sudo", "exec sleep 60")
@@ -119,6 +124,7 @@ func TestDryRunRevokesNothingWhileAHostHangs(t *testing.T) {
 }
 
 func TestHostThatIsDownIsExcusedOnlyByAReplacement(t *testing.T) {
+	skip.Slow(t)
 	for _, change := range []string{"init --remove n3", "init --join d"} {
 		s := newConnectedSite(t)
 		s.run(change)
@@ -129,6 +135,7 @@ func TestHostThatIsDownIsExcusedOnlyByAReplacement(t *testing.T) {
 }
 
 func TestHostThatIsDownIsNotExcusedIfTheLeaderCannotBeAsked(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.run("init --join d --replace n3")
 	s.add("b.ssh", poweredOff)
@@ -139,6 +146,7 @@ func TestHostThatIsDownIsNotExcusedIfTheLeaderCannotBeAsked(t *testing.T) {
 
 // The hosts may have another version, which accepts more.
 func TestInvalidBundleIsNotInstalledEvenIfTheHostsAcceptIt(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	for _, host := range []string{"a", "b", "c"} {
 		s.add(host+".sudo", `"$@" --root "$HOST_ROOT" | sed 's/"problems":/"ignored":/'; exit`)
@@ -150,6 +158,7 @@ func TestInvalidBundleIsNotInstalledEvenIfTheHostsAcceptIt(t *testing.T) {
 }
 
 func TestHostWithAnOutdatedBinaryIsNamedAndLeftUnchanged(t *testing.T) {
+	skip.Slow(t)
 	for name, sudo := range map[string]string{
 		"no config command": `echo 'leasehold: unknown command "config" for "leasehold"' >&2; exit 1`,
 		"no dry run":        `echo 'leasehold: unknown flag: --dry-run; see "leasehold config install --help"' >&2; exit 1`,
@@ -165,6 +174,7 @@ func TestHostWithAnOutdatedBinaryIsNamedAndLeftUnchanged(t *testing.T) {
 }
 
 func TestNewNodeDoesNotStartAfterAnInstallationHasFailed(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.run("init --join d")
 	s.add("d.ssh", "echo '# after the check' >>c/etc/leasehold/serve.yaml")
@@ -173,6 +183,7 @@ func TestNewNodeDoesNotStartAfterAnInstallationHasFailed(t *testing.T) {
 }
 
 func TestMistakenDeliveryChangesNothing(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	for args, message := range map[string]string{
 		"--remove n2": "is not marked as retired", "--add n4": "retired or not in", "--only certificates --add n1": "cannot be used to add or remove",
@@ -183,6 +194,7 @@ func TestMistakenDeliveryChangesNothing(t *testing.T) {
 }
 
 func TestRemovalSucceedsOnlyIfEveryHostThatMayBeRunningRevokesTheNode(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.run("config bundle")
 	s.run("init --join d --replace n3")
@@ -206,6 +218,7 @@ func TestRemovalSucceedsOnlyIfEveryHostThatMayBeRunningRevokesTheNode(t *testing
 }
 
 func TestWorkingNodeIsNotRemovedUnlessItsReplacementCanStart(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	before := s.installed()
 	s.run("init --join d --replace n3")
@@ -220,6 +233,7 @@ func TestWorkingNodeIsNotRemovedUnlessItsReplacementCanStart(t *testing.T) {
 }
 
 func TestReplacementOnTheSameHostSetsTheDataAsideOnce(t *testing.T) {
+	skip.Slow(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("the package is for Linux")
 	}
@@ -238,6 +252,7 @@ func TestReplacementOnTheSameHostSetsTheDataAsideOnce(t *testing.T) {
 }
 
 func TestUnfinishedChangesOfTheMembersAreKeptAndStopADeliveryWithoutAQuorum(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.run("kubeconfig --user alice")
 	s.run("init --remove n3")
@@ -254,6 +269,7 @@ func TestUnfinishedChangesOfTheMembersAreKeptAndStopADeliveryWithoutAQuorum(t *t
 }
 
 func TestUnfinishedScriptOfAnEarlierVersionIsKept(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.sh(`cp pki/cluster.yaml pki/cluster.yaml.previous; printf '#!/bin/sh\n# These steps change the members.\nrm -f -- pki/deliver.sh\n' >pki/deliver.sh`)
 	assert.Contains(t, program.Messages(t, "config", "bundle"), "finish it with: sh pki/members.sh")
@@ -262,6 +278,7 @@ func TestUnfinishedScriptOfAnEarlierVersionIsKept(t *testing.T) {
 }
 
 func TestRevocationReachesAHostWithAnUnreadableFileOrALateEdit(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.run("kubeconfig --user alice")
 	s.run("pki revoke --user alice")
@@ -274,6 +291,7 @@ func TestRevocationReachesAHostWithAnUnreadableFileOrALateEdit(t *testing.T) {
 }
 
 func TestDeliveryInstallsOnlyTheBundleThatItHasCheckedOnAllMembers(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.add("pki/config/rights/draft.yaml", binding("draft"))
 	s.run("config bundle")
@@ -288,6 +306,7 @@ func TestDeliveryInstallsOnlyTheBundleThatItHasCheckedOnAllMembers(t *testing.T)
 }
 
 func TestRenewalBeforeTheAdoptionKeepsTheSettingsOfTheHosts(t *testing.T) {
+	skip.Slow(t)
 	s := recordedSite(t, "v0.4.0").connected()
 	s.edit("b", "serve.yaml", "log-level: debug")
 	settings := s.read("b", "serve.yaml")
@@ -309,6 +328,7 @@ func TestRenewalBeforeTheAdoptionKeepsTheSettingsOfTheHosts(t *testing.T) {
 }
 
 func TestOnlyCertificatesIgnoresOtherChangesAndLocalEdits(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.add("pki/config/rights/draft.yaml", "kind: [")
 	s.edit("b", "serve.yaml", "log-level: debug")
@@ -325,6 +345,7 @@ func TestOnlyCertificatesIgnoresOtherChangesAndLocalEdits(t *testing.T) {
 }
 
 func TestOnlyUnrevokeUndoesARevocation(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.run("kubeconfig --user alice")
 	s.sh("cp -a pki outdated")

@@ -1,6 +1,3 @@
-//test:extended
-//test:norace
-
 package hostconfig
 
 import (
@@ -13,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
 )
@@ -42,6 +40,7 @@ func inJob(repository, commands string) string {
 }
 
 func TestShallowJobDeliversChangesButUndoesNoneThatWereNotPushed(t *testing.T) {
+	skip.Slow(t)
 	const commands = `git clone --quiet --depth 1 "$REPOSITORY" pki; leasehold config bundle; sh pki/deliver.sh 2>&1 && echo delivered || :`
 	job := inJob("colleague", commands)
 	for _, committed := range []bool{true, false} {
@@ -81,6 +80,7 @@ func TestShallowJobDeliversChangesButUndoesNoneThatWereNotPushed(t *testing.T) {
 }
 
 func TestRecordedUncommittedDeliveryIsStillProtected(t *testing.T) {
+	skip.Slow(t)
 	data, err := os.ReadFile(filepath.Join(sites, "uncommitted.json"))
 	require.NoError(t, err)
 	installed, err := bundle.ParseManifest(data)
@@ -94,6 +94,7 @@ func TestRecordedUncommittedDeliveryIsStillProtected(t *testing.T) {
 }
 
 func TestAnotherCheckoutNeedsTheContentThatWasDelivered(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t).inGit()
 	s.sh("git clone --quiet --bare pki origin; cd pki; git remote add origin ../origin; git push --quiet --set-upstream origin HEAD; git clone --quiet ../origin ../colleague")
 	for k, change := range []string{
@@ -115,6 +116,7 @@ func TestAnotherCheckoutNeedsTheContentThatWasDelivered(t *testing.T) {
 }
 
 func TestCleanCheckoutsWithoutKeysDeliverChangesAndReverts(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t).inGit()
 	job := inJob("pki", manual.Read(s, settingsPage).Section("Deliver from git").Code("sh", ""))
 	keys := s.read("a", "peer.key")
@@ -140,6 +142,7 @@ func TestCleanCheckoutsWithoutKeysDeliverChangesAndReverts(t *testing.T) {
 }
 
 func TestCheckoutThatLacksTheInstalledCommitIsRejected(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t).inGit()
 	s.sh("git clone --quiet pki colleague")
 	s.add("pki/config/rights/one.yaml", binding("one"))
@@ -161,6 +164,7 @@ func TestCheckoutThatLacksTheInstalledCommitIsRejected(t *testing.T) {
 }
 
 func TestAnotherCheckoutDoesNotUndoAnUncommittedDelivery(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t).inGit()
 	s.sh("git clone --quiet pki job")
 	s.add("pki/config/rights/team.yaml", binding("app"))
@@ -173,6 +177,7 @@ func TestAnotherCheckoutDoesNotUndoAnUncommittedDelivery(t *testing.T) {
 }
 
 func TestNeitherRevertNorForceTrustsARemovedCAAgain(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t).inGit()
 	for _, phase := range []string{"start", "switch", "finish"} {
 		s.run("pki rotate --force " + phase)
@@ -187,6 +192,7 @@ func TestNeitherRevertNorForceTrustsARemovedCAAgain(t *testing.T) {
 }
 
 func TestSecretsInTheWrongPlaceGetAWarning(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t).inGit()
 	s.add("pki/config/tokens.csv", token)
 	s.sh("git -C pki add --force ca.key")
@@ -197,6 +203,7 @@ func TestSecretsInTheWrongPlaceGetAWarning(t *testing.T) {
 }
 
 func TestRecordedBundleWithoutKeysStillWorks(t *testing.T) {
+	skip.Slow(t)
 	s := recordedSite(t, "bundle-format-2")
 	keys := s.read("a", "peer.key")
 	assert.Contains(t, s.install(".bundle", "a"), "updated rights/team.yaml\n")

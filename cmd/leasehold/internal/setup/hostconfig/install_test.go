@@ -1,6 +1,3 @@
-//test:extended
-//test:norace
-
 package hostconfig
 
 import (
@@ -12,11 +9,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
 )
 
-//test:quick
 func TestEveryBundleHasTheSettingsOfTheSource(t *testing.T) {
+	skip.UnderRace(t)
 	s := newSite(t)
 	assert.Contains(t, s.read("a", "serve.yaml"), "backup-dir: /var/lib/leasehold-backups\n")
 	s.add("pki/config/rights/team.yaml", binding("app"))
@@ -54,6 +52,7 @@ func TestEveryBundleHasTheSettingsOfTheSource(t *testing.T) {
 }
 
 func TestDeletedFileDoesNotStayInTheNewRBACDirectory(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.add("pki/config/rights/all.yaml", binding("gone"))
 	s.add("pki/config/n1/serve.yaml", "rbac-path: rights/all.yaml")
@@ -66,6 +65,7 @@ func TestDeletedFileDoesNotStayInTheNewRBACDirectory(t *testing.T) {
 }
 
 func TestRenamedFilesStayForTheRunningNode(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.add("pki/config/rights/team.yaml", binding("app"))
 	s.add("pki/config/tokens.csv", token)
@@ -77,6 +77,7 @@ func TestRenamedFilesStayForTheRunningNode(t *testing.T) {
 }
 
 func TestUndoingAChangeDeletesItsSavedScript(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	_, undo, _ := strings.Cut(program.Messages(t, "init", "--remove", "n3"), "before the cluster has changed: ")
 	undo, _, _ = strings.Cut(undo, "\n")
@@ -88,6 +89,7 @@ func TestUndoingAChangeDeletesItsSavedScript(t *testing.T) {
 }
 
 func TestGrowingFromOneNodeGivesThatNodeJoin(t *testing.T) {
+	skip.Slow(t)
 	t.Chdir(t.TempDir())
 	s := site{t}
 	s.run("init --no-package 127.0.0.1")
@@ -99,6 +101,7 @@ func TestGrowingFromOneNodeGivesThatNodeJoin(t *testing.T) {
 }
 
 func TestInvalidSourceGivesNoBundle(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	for _, c := range [][3]string{
 		{"serve.yaml", "backupretain: 3", "did you mean backup-retain"},
@@ -137,6 +140,7 @@ func TestInvalidSourceGivesNoBundle(t *testing.T) {
 }
 
 func TestEditOnAHostIsNeverDiscardedSilently(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.add("pki/config/rights/team.yaml", binding("app"))
 	s.deliver("config bundle")
@@ -160,6 +164,7 @@ func TestEditOnAHostIsNeverDiscardedSilently(t *testing.T) {
 }
 
 func TestWrongBundleIsRejected(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.add("a/var/lib/leasehold/raft.db", "data")
 	s.sh("cp -a pki outdated; head -c 6144 a.tar >cut.tar")
@@ -188,6 +193,7 @@ func TestWrongBundleIsRejected(t *testing.T) {
 }
 
 func TestRecordedDirectoryAndBundlesStillWork(t *testing.T) {
+	skip.Slow(t)
 	s := recordedSite(t, "bundle-format-1")
 	assert.Regexp(t, `(?s)n3 +revoked.*alice +revoked.*bob +valid.*sre`, s.run("pki list"))
 	s.run("config bundle")

@@ -1,6 +1,3 @@
-//test:extended
-//test:norace
-
 package hostconfig
 
 import (
@@ -11,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/ca"
 )
@@ -24,6 +22,7 @@ func (s site) fetch(hosts string) string {
 }
 
 func TestRebuiltDirectoryChangesNothingOnTheHosts(t *testing.T) {
+	skip.Slow(t)
 	t.Chdir(t.TempDir())
 	s := site{t}
 	s.run("pki init --dir k/etcd")
@@ -54,6 +53,7 @@ func TestRebuiltDirectoryChangesNothingOnTheHosts(t *testing.T) {
 }
 
 func TestRebuildRefusesToGuessOrOverwrite(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.refuses("init --adopt a b c", "pki/cluster.yaml exists")
 	s.sh("rm -r pki admin.kubeconfig")
@@ -73,6 +73,7 @@ func TestRebuildRefusesToGuessOrOverwrite(t *testing.T) {
 }
 
 func TestRotationWithoutTheOldKeysCutsNobodyOff(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.run("kubeconfig --user app --lock app")
 	old, _ := s.client("app.kubeconfig")
@@ -102,6 +103,7 @@ func TestRotationWithoutTheOldKeysCutsNobodyOff(t *testing.T) {
 }
 
 func TestNodeThatIsLostWithTheDirectoryCanBeReplaced(t *testing.T) {
+	skip.Slow(t)
 	s := newSite(t)
 	s.sh("rm -r pki admin.kubeconfig")
 	s.run("init --adopt a b")
@@ -116,6 +118,7 @@ func TestNodeThatIsLostWithTheDirectoryCanBeReplaced(t *testing.T) {
 }
 
 func TestStepsFindTheDirectoryOfANodeWithoutThePackage(t *testing.T) {
+	skip.Slow(t)
 	t.Chdir(t.TempDir())
 	s := site{t}
 	s.run("init --no-package 127.0.0.1:7443 127.0.0.1:7444")

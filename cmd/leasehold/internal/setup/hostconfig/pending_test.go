@@ -1,6 +1,3 @@
-//test:extended
-//test:norace
-
 package hostconfig
 
 import (
@@ -8,11 +5,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 const leftovers = "find pki -name '*.sh' -o -name '*.previous'; find . -name '?.tar' -o -name '*-renewed.tar' -o -name '*.bundle' -o -name '*-export'"
 
 func TestFirstDeliveryInstallsAndStartsAllHostsOrNone(t *testing.T) {
+	skip.Slow(t)
 	t.Chdir(t.TempDir())
 	s := site{t}.connected()
 	s.sh("rm members.json")
@@ -36,6 +36,7 @@ func TestFirstDeliveryInstallsAndStartsAllHostsOrNone(t *testing.T) {
 }
 
 func TestDeliveryStartsNothingInAClusterThatWasInstalledByHand(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.run("kubeconfig --user alice")
 	s.run("pki revoke --user alice")
@@ -50,6 +51,7 @@ func TestDeliveryStartsNothingInAClusterThatWasInstalledByHand(t *testing.T) {
 }
 
 func TestFirstDeliveryForKubeadmStartsOnlyTheProxy(t *testing.T) {
+	skip.Slow(t)
 	t.Chdir(t.TempDir())
 	s := site{t}.connected()
 	s.run("pki init --dir k/etcd")
@@ -66,6 +68,7 @@ func TestFirstDeliveryForKubeadmStartsOnlyTheProxy(t *testing.T) {
 }
 
 func TestDeliveryFinishesTheChangesOfTheMembersThatWereNotUndone(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	before := s.sh("cat admin.kubeconfig | grep server: | sort")
 	_, undo, _ := strings.Cut(program.Messages(t, "init", "--join", "x", "--replace", "b"), "before the cluster has changed: ")
@@ -88,6 +91,7 @@ func TestDeliveryFinishesTheChangesOfTheMembersThatWereNotUndone(t *testing.T) {
 }
 
 func TestDeliveryRemovesNoNodeWhoseRemovalWasUndoneWithoutDeletingItsScript(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.run("init --remove n3")
 	s.sh("mv pki/cluster.yaml.previous pki/cluster.yaml")
@@ -96,6 +100,7 @@ func TestDeliveryRemovesNoNodeWhoseRemovalWasUndoneWithoutDeletingItsScript(t *t
 }
 
 func TestEachDeliveryFinishesOneRemoval(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.run("init --remove n2")
 	s.run("init --remove n3")
@@ -106,6 +111,7 @@ func TestEachDeliveryFinishesOneRemoval(t *testing.T) {
 }
 
 func TestDeliveryAdoptsEditsAndRebuildsALostDirectory(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.edit("a", "rights/team.yaml", binding("ann"))
 	s.edit("b", "rights/team.yaml", binding("bob"))
@@ -131,6 +137,7 @@ func TestDeliveryAdoptsEditsAndRebuildsALostDirectory(t *testing.T) {
 }
 
 func TestFirstBundleOfAReplacementIsDeliveredWithoutAQuorum(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.sh("rm members.json")
 	s.run("init --join d --replace c")

@@ -1,5 +1,3 @@
-//test:extended
-
 package hostconfig
 
 import (
@@ -16,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/internal/testkit/commandtest"
 )
 
@@ -52,6 +51,7 @@ func (s site) onTerminal(line string, dialog ...string) (out string, succeeded b
 }
 
 func TestTerminalShowsOneNextStep(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	out, ok := s.onTerminal("leasehold init --remove c")
 	require.True(t, ok, out)
@@ -59,6 +59,7 @@ func TestTerminalShowsOneNextStep(t *testing.T) {
 }
 
 func TestTerminalAsksBeforeAnyoneLosesAPermission(t *testing.T) {
+	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.run("kubeconfig --user alice")
 	s.add("pki/config/rights/team.yaml", binding("app"))
