@@ -61,7 +61,7 @@ func demoteLast(t *testing.T, c *clustertest.Cluster) raft.Server {
 // The change concerns the last node and reaches any subset of the followers. Then the leader crashes. It restarts only if the others are
 // no majority without the last node.
 func TestAHalfReplicatedMembershipChangeLeavesALeader(t *testing.T) {
-	skip.UnderRace(t)
+	skip.Slow(t)
 	for size := 2; size <= 5; size++ {
 		for missed := int64(0); missed < 1<<size; missed += 2 {
 			for _, change := range []string{"removal", "promotion"} {

@@ -80,7 +80,7 @@ func replaceMember(t *testing.T, c *clustertest.Cluster, number int) {
 }
 
 func TestALaggingMemberCannotMakeTheLeaderExit(t *testing.T) {
-	skip.UnderRace(t)
+	skip.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := withLaggingMember(t, new(string), make(chan error, 5))
 		time.Sleep(2 * time.Minute)

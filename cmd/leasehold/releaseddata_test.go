@@ -49,7 +49,7 @@ var quiet = []string{"--publish-identity=false", "--coordinated-leader-election=
 // The server is built without the race detector, which can report a race of the Raft library when a leader upgrades the configuration
 // (docs/decisions/0023-votes-belong-to-directories.md).
 func TestDataOfEveryReleaseAreServed(t *testing.T) {
-	skip.UnderRace(t)
+	skip.Slow(t)
 	server, err := devtest.Server()
 	require.NoError(t, err)
 	for _, release := range releases(t) {
@@ -71,7 +71,7 @@ func TestDataOfEveryReleaseAreServed(t *testing.T) {
 }
 
 func TestBackupsOfEveryReleaseBeginANewCluster(t *testing.T) {
-	skip.UnderRace(t)
+	skip.Slow(t)
 	for _, release := range releases(t) {
 		file := filepath.Join(release, "backup")
 		if _, err := os.Stat(file); os.IsNotExist(err) {
