@@ -99,7 +99,7 @@ func markRecoverySource(nodes []admin.Node) []admin.Node {
 	from, _ := recoveryAdvice(nodes)
 	marked := slices.Clone(nodes)
 	for i, n := range nodes {
-		marked[i].RecoverFrom = from != "" && n.ID == from && n.LogEnd.Index > 0 && successorOf(n.Cluster, nodes) == ""
+		marked[i].RecoverFrom = from != "" && n.ID == from && successorOf(n.Cluster, nodes) == ""
 	}
 	return marked
 }

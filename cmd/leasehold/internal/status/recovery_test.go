@@ -45,16 +45,20 @@ func TestStatusNamesTheNodeToRecoverFrom(t *testing.T) {
 		change     func(n []admin.Node)
 		from, says string
 	}{
-		"longer log":               {func([]admin.Node) {}, "n4", "(?s)cluster ID: old.*First try to bring back.*only n1, n2, n3 .*recover --config n4/serve.yaml\n$"},
-		"later term":               {func(n []admin.Node) { n[4].LogEnd.Term = 3 }, "n5", "term 3, index 12"},
-		"non-voter":                {func(n []admin.Node) { third(n); n[3].Members[3].Voter = false }, "n4", ""},
-		"nodes without data":       {func(n []admin.Node) { empty(&n[0]); empty(&n[4]) }, "n4", "^NOT SERVING: 0 of 5"},
-		"their writes are lost":    {func(n []admin.Node) { empty(&n[4]) }, "n4", "(?s)only n1, n2, n3, n5 would.*\nn5 responded without a log.*replaced-TIME"},
-		"no node has data":         {func(n []admin.Node) { empty(&n[3]); empty(&n[4]) }, "", ""},
-		"a quorum responds":        {third, "", ""},
-		"a reverted leader":        {func(n []admin.Node) { third(n); n[0].Reverted = true }, "n4", ""},
-		"it has the newest log":    {func(n []admin.Node) { n[3].Reverted = true }, "n4", "add --force"},
-		"it has an equal log":      {func(n []admin.Node) { n[3].Reverted, n[3].LogEnd = true, n[4].LogEnd }, "n5", ""},
+		"longer log":            {func([]admin.Node) {}, "n4", "(?s)cluster ID: old.*First try to bring back.*only n1, n2, n3 .*recover --config n4/serve.yaml\n$"},
+		"later term":            {func(n []admin.Node) { n[4].LogEnd.Term = 3 }, "n5", "term 3, index 12"},
+		"non-voter":             {func(n []admin.Node) { third(n); n[3].Members[3].Voter = false }, "n4", ""},
+		"nodes without data":    {func(n []admin.Node) { empty(&n[0]); empty(&n[4]) }, "n4", "^NOT SERVING: 0 of 5"},
+		"their writes are lost": {func(n []admin.Node) { empty(&n[4]) }, "n4", "(?s)only n1, n2, n3, n5 would.*\nn5 responded without a log.*replaced-TIME"},
+		"no node has data":      {func(n []admin.Node) { empty(&n[3]); empty(&n[4]) }, "", ""},
+		"a quorum responds":     {third, "", ""},
+		"a reverted leader":     {func(n []admin.Node) { third(n); n[0].Reverted = true }, "n4", ""},
+		"it has the newest log": {func(n []admin.Node) { n[3].Reverted = true }, "n4", "add --force"},
+		"it has an equal log":   {func(n []admin.Node) { n[3].Reverted, n[3].LogEnd = true, n[4].LogEnd }, "n5", ""},
+		"it has applied nothing": {func(n []admin.Node) {
+			empty(&n[4])
+			n[3].Reverted, n[3].LastIndex, n[3].LogEnd = true, 900, cluster.LogEnd{}
+		}, "n4", "add --force"},
 		"a node is ready":          {func(n []admin.Node) { n[4].Ready = true }, "", ""},
 		"log conflict":             {func(n []admin.Node) { n[4].Conflicts = []string{"n1"} }, "", "After a revert to a disk image"},
 		"two clusters":             {func(n []admin.Node) { n[4].Cluster = "new" }, "", ""},
