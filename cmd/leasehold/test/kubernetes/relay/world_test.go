@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
@@ -26,6 +27,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/internal/admin"
 	"github.com/leasehold/leasehold/cmd/internal/testkit/commandtest"
 	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/move"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/operate"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi"
@@ -41,7 +43,11 @@ const (
 	quiet = 1500 * time.Millisecond
 )
 
-var program = commandtest.Of(operate.MoveCommand, operate.SnapshotCommand)
+var program = commandtest.Of(move.Command, func() *cobra.Command {
+	snapshot := operate.SnapshotCommand()
+	snapshot.AddCommand(move.FromEtcdCommand(), move.ToEtcdCommand())
+	return snapshot
+})
 
 // options shape a world.
 type options struct {
