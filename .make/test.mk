@@ -20,8 +20,9 @@ test test-extended leaselock race seeded: export GOGC = 400
 
 ##@ More tests that need no root
 
-# The packages with slow tests. make sim-smoke tests the simulator.
-SLOW = $(filter-out ./jepsen/sim/,$(call packages-with,skip\.Slow\b|testing\.Short\b,fsm cluster httpapi cmd jepsen))
+# The packages with slow tests, the longest first. make sim-smoke tests the simulator.
+SLOW  = ./cmd/leasehold/internal/setup/hostconfig ./cluster ./cmd/leasehold
+SLOW += $(filter-out ./jepsen/sim/,$(call packages-with,skip\.Slow\b|testing\.Short\b,fsm cluster httpapi cmd jepsen))
 test-extended: ## Run all tests of the packages that have slow ones, such as lock and the chaos harness; needs no root and no installation
 	@echo "compiling the tests"; $(call compile-tests,$(SLOW))
 	$(GOTEST) -p 4 -parallel 4 -timeout 20m $(SLOW)
