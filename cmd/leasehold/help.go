@@ -38,7 +38,7 @@ var unlisted = []string{"leasehold chart", "leasehold config bundle", "leasehold
 	"leasehold pki bundle", "leasehold pki init", "leasehold pki node", "leasehold pki secrets"}
 
 var flagGroups = map[string][]help.Group{"leasehold serve": {
-	{Title: "General", Names: "config check id data-dir listen advertise-url shutdown-delay shutdown-grace help"},
+	{Title: "General", Names: "config check id data-dir pid-file listen advertise-url shutdown-delay shutdown-grace help"},
 	{Title: "Cluster", Names: "initial-cluster join join-as-nonvoter promote-at bootstrap-marker-file peer-listen peer-advertise election-timeout"},
 	{Title: "TLS", Names: "tls-cert-file tls-private-key-file tls-min-version peer-cert-file peer-key-file peer-ca-file shared-ca"},
 	{Title: "Authentication", Names: "client-ca-file revocation-file token-auth-file authentication-config jwks-file anonymous-auth"},

@@ -45,7 +45,7 @@ func table() []group {
 		{mayDiffer | local, "join-as-nonvoter"},
 		{mayDiffer | local | output, "bootstrap-marker-file"},
 		{mayDiffer | listener, "debug-listen etcd-listen listen peer-listen"},
-		{mayDiffer | output, "data-dir"},
+		{mayDiffer | output, "data-dir pid-file"},
 		{mayDiffer | input, "config etcd-cert-file etcd-key-file move-etcd-cacert move-etcd-cert move-etcd-key peer-cert-file peer-key-file " +
 			"pod-kubeconfig tls-cert-file tls-private-key-file"},
 		{mayDiffer, "audit-log-maxage audit-log-maxbackup audit-log-maxsize audit-log-omit-renewals check history-bytes log-format log-level " +

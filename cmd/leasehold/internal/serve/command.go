@@ -71,8 +71,14 @@ restart. Validate them first with --check.`,
 			logger := process.NewLogger(cmd.ErrOrStderr(), config.LogLevel, config.LogFormat)
 			process.LogLibraries(logger.Named("library"))
 			warnUnknownVariables(cmd.Flags(), logger)
-			err := serve(ctx, config, hangup, logger)
+			pid, err := openPIDFile(config.PIDFile)
+			if err != nil {
+				return err
+			}
+			defer pid.close()
+			err = serve(ctx, config, pid, hangup, logger)
 			if errors.Is(err, errStillMember) || errors.Is(err, errRejoin) || diskFull(err) {
+				pid.keepAcrossRestart()
 				process.Restart(ctx, err, logger) // a new process retries the startup: it rejoins the cluster, or waits for disk space
 			}
 			return err

@@ -68,7 +68,7 @@ var (
 func TestANodeStopsItsPartsInTheReverseOrderOfTheirStart(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	log := &stopLog{serving: stop}
-	require.NoError(t, serve(ctx, alone(t), nil, log.logger()))
+	require.NoError(t, serve(ctx, alone(t), nil, nil, log.logger()))
 	assert.Equal(t, append(partsOfNode, partsBeforeNode...), log.stopped())
 	assert.Less(t, strings.Index(log.String(), "stopping: part=node"), strings.Index(log.String(), "stopped\n"), "the node closes without an error")
 }
@@ -93,7 +93,7 @@ func TestAPartThatFailsToStartStopsThoseBeforeIt(t *testing.T) {
 			config := alone(t)
 			c.spoil(&config)
 			log := &stopLog{}
-			require.ErrorContains(t, serve(t.Context(), config, nil, log.logger()), c.fault)
+			require.ErrorContains(t, serve(t.Context(), config, nil, nil, log.logger()), c.fault)
 			assert.Equal(t, c.stopped, log.stopped())
 		})
 	}

@@ -22,6 +22,8 @@ type Config struct {
 	ID string
 	// DataDir holds the log, the snapshots and the node's incarnation. Nothing else may use it.
 	DataDir string
+	// PIDFile gets the process ID, and is locked while the node runs. Optional.
+	PIDFile string
 
 	// Listen is the host:port of the API.
 	Listen string
@@ -174,6 +176,8 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	c.flags = flags
 	flags.StringVar(&c.ID, "id", "", "ID of this node (required); must match its peer certificate. Without --join, the ID must also be listed in --initial-cluster")
 	flags.StringVar(&c.DataDir, "data-dir", "", "directory for the Raft log and snapshots (required)")
+	flags.StringVar(&c.PIDFile, "pid-file", "",
+		`file to write the process ID to; the node locks it while it runs, so "pkill -L -F FILE" never signals another process`)
 	flags.StringVar(&c.Listen, "listen", "127.0.0.1:7443", "host:port to listen on for API requests")
 	flags.StringVar(&c.AdvertiseURL, "advertise-url", "",
 		"URL at which clients reach this node (default https:// followed by the --listen address)")

@@ -54,7 +54,7 @@ func (j *joined) start() {
 	require.NoError(j.t, j.Validate())
 	serving, ended := make(chan struct{}), make(chan error, 1)
 	j.log.serving = func() { close(serving) }
-	go func() { ended <- serve(j.t.Context(), j.Config, nil, j.log.logger()) }()
+	go func() { ended <- serve(j.t.Context(), j.Config, nil, nil, j.log.logger()) }()
 	select {
 	case <-serving:
 		j.t.Cleanup(func() { require.NoError(j.t, <-ended) })
