@@ -66,6 +66,9 @@ func New(tokens Tokens, welcome bool) *Authenticator {
 // SetTokens replaces all tokens.
 func (a *Authenticator) SetTokens(tokens Tokens) { a.tokens.Store(&tokens) }
 
+// HasTokens reports whether there is a static token.
+func (a *Authenticator) HasTokens() bool { return len(*a.tokens.Load()) > 0 }
+
 // SetIssuers replaces the issuers that check a token which is not among the tokens. Nil means no issuers.
 func (a *Authenticator) SetIssuers(issuers Issuers) { a.issuers.Store(&issuers) }
 
@@ -73,6 +76,9 @@ func (a *Authenticator) SetIssuers(issuers Issuers) { a.issuers.Store(&issuers) 
 func (a *Authenticator) SetAnonymous(welcome bool, paths []string) {
 	a.nobody.Store(&strangers{welcome, paths})
 }
+
+// AcceptsAnonymous reports whether a request without credentials gets the user Anonymous on any path.
+func (a *Authenticator) AcceptsAnonymous() bool { return a.nobody.Load().welcome }
 
 // Authenticate returns the user of a request. Without credentials this is Anonymous, or nil where anonymous requests are rejected.
 // Basic authentication and a malformed Authorization header count as no credentials.

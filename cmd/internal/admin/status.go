@@ -73,6 +73,9 @@ type NodeStatus struct {
 	Reloaded time.Time `json:"reloaded,omitzero"`
 	// PendingKeys are the keys of ConfigFile whose values differ from those that the node runs with.
 	PendingKeys []string `json:"pendingKeys,omitempty"`
+	// PendingAccess are those of PendingKeys whose running value may admit someone, or grant something, that the new one does not.
+	// It depends on the files in use, so it covers a change of those only once Reloaded is later.
+	PendingAccess []string `json:"pendingAccess,omitempty"`
 	// Differences are the shared settings in which the members differ, as far as they respond to this node.
 	Differences []Difference `json:"differences,omitempty"`
 	// Clocks maps a member to the least number of seconds by which its clock is ahead of this node's, negative if it is behind.

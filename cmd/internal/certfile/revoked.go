@@ -51,6 +51,9 @@ func (k *Keeper) addRevocations(file File) *source[revocations] {
 	return s
 }
 
+// RevocationFile returns the entries that are in use from Config.Revocations.
+func (k *Keeper) RevocationFile() *revocation.List { return k.revoked.value().list }
+
 // RevokedClient returns an error if one of the certificates that a client has sent is revoked.
 func (k *Keeper) RevokedClient(chain []*x509.Certificate) error {
 	return k.revoked.value().Check(chain)

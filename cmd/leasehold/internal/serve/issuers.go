@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -23,18 +24,50 @@ func (ac *accessControl) addIssuers(config Config) error {
 	if config.DataDir != "" {
 		ac.issuers.KeyFile = filepath.Join(config.DataDir, issuerKeysFile)
 	}
-	urls := slices.Sorted(maps.Keys(config.JWKSFiles))
-	paths := []string{config.AuthenticationConfig}
-	for _, url := range urls {
-		paths = append(paths, config.JWKSFiles[url])
+	// At the start, a --jwks-file without an issuer is a mistake. At a reload, the issuer was removed, and the flag cannot change
+	// until a restart. The issuer's tokens must be rejected then, whether or not its key file still exists.
+	started := false
+	paths := func() ([]string, error) {
+		all := []string{config.AuthenticationConfig}
+		for _, url := range slices.Sorted(maps.Keys(config.JWKSFiles)) {
+			if _, err := os.Stat(config.JWKSFiles[url]); err == nil || !started {
+				all = append(all, config.JWKSFiles[url])
+			}
+		}
+		return all, nil
 	}
-	return ac.watchFiles("authentication-config", reload.Fixed(paths...), func(files []reload.File) error {
+	err := ac.watchFiles("authentication-config", paths, func(files []reload.File) error {
+		keyFiles := config.JWKSFiles
+		if started {
+			keyFiles = ofListedIssuers(keyFiles, files[0])
+		}
 		keys := make(map[string][]byte)
-		for i, url := range urls {
-			keys[url] = files[i+1].Data
+		for url, path := range keyFiles {
+			i := slices.IndexFunc(files, func(file reload.File) bool { return file.Path == path })
+			if i < 0 {
+				return fmt.Errorf("%s (--jwks-file): the file is missing or cannot be accessed", path)
+			}
+			keys[url] = files[i].Data
 		}
 		return ac.takeIssuers(config, files[0], keys)
 	})
+	started = true
+	return err
+}
+
+// ofListedIssuers returns the entries of keyFiles whose issuer is in an AuthenticationConfiguration.
+func ofListedIssuers(keyFiles map[string]string, file reload.File) map[string]string {
+	parsed, err := jwt.Parse(file.Data, nil)
+	if err != nil {
+		return nil // takeIssuers reports the error
+	}
+	listed := make(map[string]string)
+	for _, entry := range parsed.JWT {
+		if path, ok := keyFiles[entry.Issuer.URL]; ok {
+			listed[entry.Issuer.URL] = path
+		}
+	}
+	return listed
 }
 
 func (ac *accessControl) takeIssuers(config Config, file reload.File, keys map[string][]byte) error {

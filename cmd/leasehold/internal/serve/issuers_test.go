@@ -7,7 +7,9 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -72,6 +74,39 @@ func TestIssuersAndTheirKeysAreTakenUpWhenTheyChange(t *testing.T) {
 	user, err = who.authenticator.Authenticate(httptest.NewRequest("GET", "/apis", nil))
 	require.NoError(t, err)
 	assert.Nil(t, user, "only where it is said")
+}
+
+func TestARemovedIssuerIsRejectedWhateverBecameOfItsKeyFile(t *testing.T) {
+	const noIssuers = "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration\njwt: []\n"
+	for _, deleteKeys := range []bool{false, true} {
+		dir := t.TempDir()
+		file, keys := filepath.Join(dir, "authentication.yaml"), filepath.Join(dir, "keys.json")
+		sign, set := issuerKey(t)
+		rewrite(t, file, strings.ReplaceAll(issuersConfig, "%", `"a:"`), 0)
+		rewrite(t, keys, set, 0)
+		config := Config{AuthenticationConfig: file, JWKSFiles: map[string]string{"https://issuer.example": keys}}
+		who, err := loadAccessControl(config, hclog.NewNullLogger())
+		require.NoError(t, err)
+		defer who.issuers.Close()
+		request := httptest.NewRequest("GET", "/", nil)
+		request.Header.Set("Authorization", "Bearer "+sign("jane"))
+		_, err = who.authenticator.Authenticate(request)
+		require.NoError(t, err)
+
+		if deleteKeys {
+			require.NoError(t, os.Remove(keys))
+			who.lookTwice()
+			assert.Len(t, who.unusable(), 1, "a listed issuer needs its keys")
+		}
+		rewrite(t, file, noIssuers, 1)
+		who.lookTwice()
+		_, err = who.authenticator.Authenticate(request)
+		assert.ErrorIs(t, err, auth.ErrUnknownToken)
+		assert.Empty(t, who.unusable())
+
+		_, err = loadAccessControl(config, hclog.NewNullLogger())
+		assert.Error(t, err, "a start rejects the flag")
+	}
 }
 
 // issuerKey makes a key. It returns a function that signs tokens for a subject, and the public key as a JSON Web Key Set.

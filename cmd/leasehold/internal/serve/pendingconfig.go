@@ -13,14 +13,15 @@ import (
 // joinFlags matter only until a node is a member.
 var joinFlags = []string{"initial-cluster", "join", "join-as-nonvoter"}
 
-// pendingKeys returns the keys of the configuration file whose values a restart would change, in order.
-func (c *Config) pendingKeys() (keys []string, err error) {
+// pendingKeys returns the keys of the configuration file whose values a restart would change, in order. access has those
+// of them for which keepsAccess holds.
+func (c *Config) pendingKeys(loaded loadedAccess) (keys, access []string, err error) {
 	if c.flags == nil || c.podUID != "" { // a StatefulSet restarts its Pods itself
-		return nil, nil
+		return nil, nil, nil
 	}
 	next, err := c.reread()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	next.flags.VisitAll(func(flag *pflag.Flag) {
 		current := c.flags.Lookup(flag.Name)
@@ -31,7 +32,12 @@ func (c *Config) pendingKeys() (keys []string, err error) {
 			keys = append(keys, flag.Name)
 		}
 	})
-	return keys, nil
+	for _, key := range keys {
+		if c.keepsAccess(key, next, loaded) {
+			access = append(access, key)
+		}
+	}
+	return keys, access, nil
 }
 
 // reread returns the configuration of a restart with the same command line and environment. After an error it is incomplete.

@@ -32,14 +32,14 @@ func TestOnlyKeysThatARestartWouldChangeArePending(t *testing.T) {
 		members + "listen: a:2\n":                              {"backup-interval", "listen"},
 	} {
 		write(text)
-		keys, err := config.pendingKeys()
+		keys, _, err := config.pendingKeys(loadedAccess{})
 		require.NoError(t, err, text)
 		assert.Equal(t, want, keys, text)
 	}
 	write("mistyped: 1\n")
-	_, err := config.pendingKeys()
+	_, _, err := config.pendingKeys(loadedAccess{})
 	assert.ErrorContains(t, err, `unknown key "mistyped"`)
 	config.podUID = "uid"
-	_, err = config.pendingKeys()
+	_, _, err = config.pendingKeys(loadedAccess{})
 	assert.NoError(t, err)
 }
