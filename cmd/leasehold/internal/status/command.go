@@ -31,7 +31,8 @@ that it has yet to apply.
 
 The command queries the nodes in the kubeconfig's node-* contexts. If there are
 none, it uses the current context. --context selects one cluster's nodes. The
-user must be an administrator or have the role leasehold:operator.
+user must be an administrator or have the role leasehold:operator. A member that
+cannot be queried is listed and counted as the leader reports it.
 
 On a node's host, --data-dir or --config gets the status of all members through
 the local node. This needs no kubeconfig, and works for root and for the user
@@ -43,9 +44,10 @@ different clusters, or if their logs or data conflict. Otherwise it is 0, even
 with warnings or a node down. Without a quorum, the output names the node to
 recover from.
 
-With --wait, nothing is printed until all nodes are ready. If the time runs out
-first, the last result is printed and the exit status is 1. If any node has an
-OIDC issuer's signing keys, --wait also waits for the other nodes to fetch them.`,
+With --wait, nothing is printed until all members are ready. If the time runs
+out first, the last result is printed and the exit status is 1. If any node has
+an OIDC issuer's signing keys, --wait also waits for the others to fetch them.
+To wait for a new node that is not a member yet, add --wait-for.`,
 		Example: `  # Check the cluster
   leasehold status --kubeconfig admin.kubeconfig
 

@@ -122,7 +122,7 @@ func TestStatusAfterARecoveryToOneNode(t *testing.T) {
 	assert.Regexp(t, "^SERVING: the only member is ready, .*cannot tolerate a failure.*not members: node-1, node-2$", sentence)
 	assert.NoError(t, checkReady(nodes, "n3"))
 	assert.ErrorContains(t, checkReady(nodes, "n4"), `"n4"`)
-	assert.Error(t, checkReady(nodes, ""))
+	assert.NoError(t, checkReady(nodes, ""))
 
 	nodes[0] = twoOfFive()[4]
 	nodes[0].Cluster = "" // an old host with an older version has returned

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -68,7 +69,7 @@ func cause(n admin.Node) string {
 
 func printStatus(out io.Writer, nodes []admin.Node, output string) error {
 	if output == "json" {
-		return printable.WriteJSON(out, markRecoverySource(nodes))
+		return printable.WriteJSON(out, markRecoverySource(queried(nodes)))
 	}
 	nodes = printable.Fields(nodes)
 	sentence, good := verdict(nodes)
@@ -84,12 +85,16 @@ func printStatus(out io.Writer, nodes []admin.Node, output string) error {
 	fmt.Fprintln(table, "ID\tROLE\tTERM\tREVISION\tAPPLIED\tLAG\tVERSION\tREADY")
 	var reasons strings.Builder // below the table, which must fit into 80 columns
 	for _, n := range nodes {
+		if isReport(n) && hasID(queried(nodes), n.ID) { // it has a row already
+			fmt.Fprintf(&reasons, "\n%s: %s\n", n.ID, n.Error)
+			continue
+		}
 		if n.Error != "" {
 			ready := "no"
-			if n.Barred != nil {
+			if n.Barred != nil && n.Barred != errSilent || hasReport(nodes, n.ID, errResponds) {
 				ready = "-"
 			}
-			fmt.Fprintf(table, "%s\tunknown\t-\t-\t-\t-\t-\t%s\n", n.ID, ready)
+			fmt.Fprintf(table, "%s\t%s\t-\t-\t-\t-\t-\t%s\n", n.ID, cmp.Or(n.Role, "unknown"), ready)
 			fmt.Fprintf(&reasons, "\n%s: %s\n", at(n), cause(n))
 			continue
 		}

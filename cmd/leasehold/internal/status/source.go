@@ -88,9 +88,9 @@ func (f sourceFlags) source(ctx context.Context) (source, error) {
 		}
 		nodes := admin.AskNodes(ctx, contexts)
 		if len(answered(nodes)) == 0 && balancer != nil {
-			return admin.AskNodes(ctx, balancer), nil
+			return withLeaderReports(ctx, admin.AskNodes(ctx, balancer), balancer), nil
 		}
-		return nodes, nil
+		return withLeaderReports(ctx, nodes, contexts), nil
 	}, nil
 }
 
@@ -157,7 +157,7 @@ func askPod(pod *staticpod.Local) source {
 		if err != nil {
 			return nil, err
 		}
-		return admin.AskNodes(ctx, contexts), nil
+		return withLeaderReports(ctx, admin.AskNodes(ctx, contexts), contexts), nil
 	}
 }
 

@@ -77,18 +77,22 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 			limits += "; nodes that have just started need a few seconds"
 		}
 		return fmt.Sprintf("NOT SERVING: %d of %d nodes are ready and %d are needed; bring back %s: check their logs and /readyz for the cause%s",
-			s.ready, len(nodes), s.needed, strings.Join(away, ", "), limits), false
+			s.ready, max(s.members, s.ready), s.needed, strings.Join(away, ", "), limits), false
 	case differing(known) != "":
 		return differing(known), false
-	case len(s.missing) > 0 && s.unheard == 0 && s.ready == len(known):
-		ready := fmt.Sprintf(healthyPrefix+"all %d members are ready", s.ready)
-		if s.ready == 1 { // as after a recovery
+	case len(s.missing) > 0 && s.allMembersReady() && !slices.ContainsFunc(known, hasStaleState):
+		ready := fmt.Sprintf(healthyPrefix+"all %d members are ready", s.members)
+		if s.members == 1 { // as after a recovery
 			ready = "SERVING: the only member is ready"
 		}
 		return fmt.Sprintf("%s, %s%s; the kubeconfig also lists nodes that are not members: %s", ready, leads, s.scarcity(), strings.Join(s.missing, ", ")), true
-	case len(s.missing) > 0:
-		return fmt.Sprintf("SERVING, %s, but some nodes are not ready: %s; %d of %d voters are needed, so %s%s", leads, strings.Join(s.missing, ", "), s.needed, s.voters, spare(s.readyVoters+max(s.unasked, 0)-s.needed), limits), true
-	case s.unasked > 0:
+	case len(s.silent) > 0 && s.readyMembers+len(s.responding) == s.members && !anyUnready(known):
+		return fmt.Sprintf("SERVING, %s, and all %d members respond to it, so %s; no response from %s%s",
+			leads, s.members, spare(s.liveVoters()-s.needed), strings.Join(s.silent, ", "), limits), true
+	case len(s.missing)+len(s.down) > 0:
+		return fmt.Sprintf("SERVING, %s, but some nodes are not ready: %s; %d of %d voters are needed, so %s%s",
+			leads, strings.Join(slices.Concat(s.missing, s.down), ", "), s.needed, s.voters, spare(s.liveVoters()-s.needed), limits), true
+	case s.unheard > 0:
 		return fmt.Sprintf("SERVING, %s, and the queried nodes are ready%s", leads, limits), true
 	}
 	ready := fmt.Sprintf("all %d nodes are ready", s.ready)
@@ -113,6 +117,13 @@ type survey struct {
 	unlisted        []string // members that init has named, and for which the kubeconfig has no context
 	barred          []string // nodes that answer, but not to this kubeconfig; whether they are ready is not known
 
+	responding []string // members without a status that respond to the leader
+	down       []string // members that do not respond to the leader, and that no context is known to name
+
+	readyMembers     int
+	reported         bool // the leader has reported on the members without a status
+	respondingVoters int
+
 	members, voters, readyVoters int
 	needed                       int // voters, for a majority
 	unheard                      int // members that reported no status
@@ -120,7 +131,8 @@ type survey struct {
 }
 
 func surveyed(nodes, known []admin.Node) survey {
-	var s survey
+	asked := queried(nodes)
+	s := survey{reported: len(asked) < len(nodes)}
 	informed := known[0] // its list of members counts, and its leader if no leader was asked
 	for _, n := range known {
 		if n.Role == "leader" && n.Term >= s.term {
@@ -133,7 +145,7 @@ func surveyed(nodes, known []admin.Node) survey {
 	if s.leader == "" {
 		s.leader, s.term = informed.Leader, informed.Term
 	}
-	for _, n := range nodes {
+	for i, n := range asked {
 		switch {
 		case n.Barred != nil:
 			s.barred = append(s.barred, place(n))
@@ -141,16 +153,25 @@ func surveyed(nodes, known []admin.Node) survey {
 			s.missing, s.silent = append(s.missing, place(n)), append(s.silent, place(n))
 		case !n.Ready:
 			s.missing = append(s.missing, n.ID)
-		default:
+		case !hasID(answered(asked[:i]), n.ID): // after a replacement on the same host, two contexts lead to one node
 			s.ready++
 		}
 	}
 	s.members = len(informed.Members)
 	for _, member := range informed.Members {
 		i := slices.IndexFunc(known, func(n admin.Node) bool { return n.ID == member.ID })
+		ready, responds := i >= 0 && known[i].Ready, hasReport(nodes, member.ID, errResponds)
+		switch {
+		case ready:
+			s.readyMembers++
+		case responds:
+			s.responding = append(s.responding, member.ID)
+		case hasReport(nodes, member.ID, errSilent) && !hasID(asked, member.ID):
+			s.down = append(s.down, member.ID)
+		}
 		if i < 0 {
 			s.unheard++
-			if initID.MatchString(member.ID) && !slices.ContainsFunc(nodes, func(n admin.Node) bool {
+			if initID.MatchString(member.ID) && !slices.ContainsFunc(asked, func(n admin.Node) bool {
 				return n.ID == member.ID || n.ID == "node-"+member.ID[1:] || !strings.HasPrefix(n.ID, "node-") && n.Error != ""
 			}) {
 				s.unlisted = append(s.unlisted, member.ID)
@@ -158,18 +179,38 @@ func surveyed(nodes, known []admin.Node) survey {
 		}
 		if member.Voter {
 			s.voters++
-			if i >= 0 && known[i].Ready {
+			if ready {
 				s.readyVoters++
+			} else if responds {
+				s.respondingVoters++
 			}
 		}
 	}
 	if s.voters == 0 { // none belongs to a cluster yet
-		s.voters = len(nodes)
+		s.voters = len(asked)
 	}
 	s.needed = s.voters/2 + 1
 	// A node that does not answer may have the name of its context: only their number tells whether all members were asked.
 	s.unasked = s.unheard - len(s.silent)
 	return s
+}
+
+func (s survey) allMembersReady() bool { return s.members > 0 && s.readyMembers == s.members }
+
+// liveVoters counts the voters that are ready or respond to the leader. Without the leader's report, it assumes that a
+// member without a context is up.
+func (s survey) liveVoters() int {
+	if s.reported {
+		return s.readyVoters + s.respondingVoters
+	}
+	return s.readyVoters + max(s.unasked, 0)
+}
+
+// hasStaleState reports whether a node is unready although it has been a member, like an old host after a recovery.
+func hasStaleState(n admin.Node) bool { return !n.Ready && len(n.Members) > 0 }
+
+func anyUnready(nodes []admin.Node) bool {
+	return slices.ContainsFunc(nodes, func(n admin.Node) bool { return !n.Ready })
 }
 
 // betterInformed reports whether a has a more recent view of the cluster than b. After a restart, the commit index can be 0.

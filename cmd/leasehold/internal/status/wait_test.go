@@ -30,13 +30,17 @@ func TestWaitLastsUntilAllNodesAreReadyOrWaitingCannotHelp(t *testing.T) {
 	healthy, degraded := readyNodes("n1", "n2", "n3"), readyNodes("n1", "n2", "n3")
 	degraded[2].Ready = false
 	down, rejected := []admin.Node{{Error: "connection refused"}}, []admin.Node{{Error: "Unauthorized", Barred: admin.ErrRefused}}
+	joining := []admin.Node{{Error: "responded with 503", Waits: true}}
+	pods := append(readyNodes("n1", "n2"), down...)
+	pods[0].Pod = &admin.PodStatus{}
 	for name, c := range map[string]struct {
 		results  [][]admin.Node // the last one repeats
 		timesOut bool
 	}{
 		"starting":              {[][]admin.Node{down, degraded, healthy}, false},
 		"one node stays behind": {[][]admin.Node{down, degraded}, true},
-		"one node has to join":  {[][]admin.Node{append(readyNodes("n1", "n2"), down...), healthy}, false},
+		"one node has to join":  {[][]admin.Node{append(readyNodes("n1", "n2"), down...), append(readyNodes("n1", "n2"), joining...), healthy}, false},
+		"one Pod has to start":  {[][]admin.Node{pods, healthy}, false},
 		"stays down":            {[][]admin.Node{down}, true},
 		"rejected":              {[][]admin.Node{rejected}, false},
 		"one context":           {[][]admin.Node{down, healthy[:1]}, false},
