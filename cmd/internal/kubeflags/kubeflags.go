@@ -20,7 +20,7 @@ type Flags struct {
 	Path    string // "" for the default files
 	Context string // "" for the current context
 
-	command *cobra.Command // gets the warning; nil once it has been printed
+	command *cobra.Command // gets the warnings
 }
 
 // Add registers the flags.
@@ -30,18 +30,18 @@ func (f *Flags) Add(command *cobra.Command) {
 	command.Flags().StringVar(&f.Context, "context", "", "name of the kubeconfig context to use (default the current context)")
 }
 
-// Load reads the kubeconfig. It warns once if the development cluster's file hides the user's own. If there is no kubeconfig, the error
-// wraps kubeconfig.ErrNone and says how to select one.
+// Load reads the kubeconfig. It does not choose between the development cluster's file and the user's own, because a
+// command would then lock or change another cluster in one directory. If there is no kubeconfig, the error wraps
+// kubeconfig.ErrNone and says how to select one.
 func (f *Flags) Load() (*kubeconfig.Config, error) {
+	if f.Path == "" && os.Getenv(clientcmd.RecommendedConfigPathEnvVar) == "" && hasTwoDefaults() {
+		return nil, fmt.Errorf("two default kubeconfigs exist; add --kubeconfig %s for the development cluster, "+
+			"or --kubeconfig %s, or set KUBECONFIG",
+			kubeconfig.DevFile, printable.ShellWord(clientcmd.RecommendedHomeFile))
+	}
 	config, err := kubeconfig.Load(f.Path)
 	if errors.Is(err, kubeconfig.ErrNone) {
 		return nil, fmt.Errorf("%w; %s", err, advice())
-	}
-	if err == nil && f.command != nil && f.Path == "" && os.Getenv(clientcmd.RecommendedConfigPathEnvVar) == "" && hidesHomeFile() {
-		path, _ := filepath.Abs(kubeconfig.DevFile) // the file was just read, so the directory exists
-		fmt.Fprintf(f.command.ErrOrStderr(), "leasehold: warning: using %s from the working directory, not %s; choose one with --kubeconfig or KUBECONFIG\n",
-			printable.Line(path), printable.Line(clientcmd.RecommendedHomeFile))
-		f.command = nil
 	}
 	return config, err
 }
@@ -63,7 +63,7 @@ func (f *Flags) Instead(err error) error {
 	return fmt.Errorf("%w\nfix this error, or select a cluster with --kubeconfig", err)
 }
 
-func hidesHomeFile() bool {
+func hasTwoDefaults() bool {
 	dev, devErr := os.Stat(kubeconfig.DevFile)
 	home, homeErr := os.Stat(clientcmd.RecommendedHomeFile)
 	return devErr == nil && homeErr == nil && !os.SameFile(dev, home)

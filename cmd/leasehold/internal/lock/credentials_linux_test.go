@@ -25,13 +25,13 @@ import (
 
 // renewals are the scenes in which credentials change or expire.
 var renewals = map[string]func(*scene){
-	"ARenewedKubeconfigIsReloaded":          func(s *scene) { s.renewal(false) },
-	"ARenewedTokenFileIsReloaded":           func(s *scene) { s.renewal(true) },
-	"AKubeconfigThatDoesNotWorkIsNotUsed":   (*scene).badRenewal,
-	"AKubeconfigInAPipeIsReadOnce":          (*scene).pipedKubeconfig,
-	"AnExpiringCertificateIsReported":       (*scene).expiry,
-	"ADevKubeconfigThatHidesOursIsReported": (*scene).twoKubeconfigs,
-	"LostFailoverIsReported":                (*scene).lostFailover,
+	"ARenewedKubeconfigIsReloaded":        func(s *scene) { s.renewal(false) },
+	"ARenewedTokenFileIsReloaded":         func(s *scene) { s.renewal(true) },
+	"AKubeconfigThatDoesNotWorkIsNotUsed": (*scene).badRenewal,
+	"AKubeconfigInAPipeIsReadOnce":        (*scene).pipedKubeconfig,
+	"AnExpiringCertificateIsReported":     (*scene).expiry,
+	"TwoDefaultKubeconfigsAreAnError":     (*scene).twoKubeconfigs,
+	"LostFailoverIsReported":              (*scene).lostFailover,
 }
 
 // gate returns the flag for a server that accepts only the token that was last passed to accept.
@@ -179,7 +179,7 @@ func (s *scene) twoKubeconfigs() {
 	s.write(".leasehold/kubeconfig", s.read("kubeconfig"))
 	s.expect(`KUBECONFIG= $L -q -- true`, 0, `^$`)
 	s.write(".kube/config", "not read")
-	s.expect(`KUBECONFIG= $L -q -- true`, 0, `^leasehold: warning: using /\S+/.leasehold/kubeconfig from the working directory, not /\S+/.kube/config[^\n]*\n$`)
-	s.expect(`KUBECONFIG= leasehold leases $LEASE >/dev/null`, 0, `warning: using`)
+	s.expect(`KUBECONFIG= $L -q -- true`, 125, `two default kubeconfigs exist.*--kubeconfig .leasehold/kubeconfig .*--kubeconfig /\S+/.kube/config,`)
+	s.expect(`KUBECONFIG= leasehold leases $LEASE >/dev/null`, 1, `two default kubeconfigs exist`)
 	s.expect(`$L -q -- true && KUBECONFIG= $L -q --kubeconfig .leasehold/kubeconfig -- true`, 0, `^$`)
 }
