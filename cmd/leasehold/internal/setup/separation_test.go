@@ -154,14 +154,14 @@ func TestTheAuthorityOfTheNodesSignsNoUser(t *testing.T) {
 	}
 }
 
-func TestSecretsThatOverlapAlreadyAreStillRenewed(t *testing.T) {
+func TestSecretsWithOverlappingCAsAreNotRenewed(t *testing.T) {
 	c, s := newCompany(t), newSecretServer(t)
 	c.store(s, "users root", "peers root")
 	s.writes(t)
 	c.store(s, "users root", "root")
 	require.Error(t, s.run(t), "this overlap would be new")
 	s.secrets["n1-peer"].Data["ca.crt"] = c.certs["root"]
-	assert.Equal(t, []string{"n1-peer"}, s.writes(t))
+	assert.ErrorContains(t, s.run(t), "could impersonate each other", "the nodes already have this overlap")
 }
 
 func TestAMoveToAnotherIntermediateKeepsTheFormerOnce(t *testing.T) {

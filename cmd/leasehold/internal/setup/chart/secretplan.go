@@ -13,8 +13,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/leasehold/leasehold/cmd/internal/certfile"
-	"github.com/leasehold/leasehold/cmd/internal/printable"
 	"github.com/leasehold/leasehold/cmd/internal/revocation"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/ca"
 	"github.com/leasehold/leasehold/httpapi/pemfile"
@@ -51,12 +49,7 @@ func (p *secretPlan) prepare(ctx context.Context, clients, peers family, out io.
 	}
 	trusted := ca.Separate(ofClients.by, ofPeers.by)
 	if err := trusted.Check(); err != nil {
-		// Nodes that already run with an overlap need their renewals, and the steps of a change of the authority.
-		users, nodes := ofClients.trustedNow(), ofPeers.trustedNow()
-		if certfile.NewHierarchy(users, nodes, ofClients.by.All, ofPeers.by.All).Overlap("", users, "", nodes) == "" {
-			return err
-		}
-		fmt.Fprintf(out, "warning: %s\n", printable.Lines(err.Error()))
+		return err
 	}
 	if server := &ofClients.leaves[0].template; p.service != nil && !slices.ContainsFunc(server.IPAddresses, p.service.Equal) {
 		if ofClients.by.TryName(p.service.String(), p.now) == nil {
@@ -79,11 +72,6 @@ type familySecrets struct {
 	root    *corev1.Secret
 	by      *ca.Authority
 	current []*corev1.Secret // one for each of leaves
-}
-
-// trustedNow returns the authorities in the first Secret, which is a node's, nil if it has none.
-func (f *familySecrets) trustedNow() []*x509.Certificate {
-	return ca.CertificatesIn(f.current[0].Data[authorityKey])
 }
 
 func (p *secretPlan) read(ctx context.Context, f family) (*familySecrets, error) {
