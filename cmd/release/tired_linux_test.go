@@ -184,15 +184,27 @@ func (s *site) certificateProcedures() []procedure {
 			}
 		}
 	}
+	useNewFile := func() {
+		assert.Contains(s.t, s.fails("leasehold pki rotate finish"), `user "dave"`, "an idle user has not used the new CA")
+		s.run("kubectl --kubeconfig dave.kubeconfig get --raw /apis >/dev/null")
+	}
 	return []procedure{
 		{name: "renew the certificates", command: "leasehold pki renew", effect: s.checkServingCertificate},
 		{name: "trust the new CAs", prepare: func() { s.lend("dave") }, command: "leasehold pki rotate start", effect: trusts(2), finish: s.copyKubeconfigs},
-		{name: "switch to new certificates", command: "leasehold pki rotate switch", effect: s.checkServingCertificate, finish: s.copyKubeconfigs},
-		{name: "remove the old CAs", command: "leasehold pki rotate finish", finish: s.copyKubeconfigs, effect: func(host string) {
+		{name: "switch to new certificates", command: "leasehold pki rotate switch", effect: s.checkPeerCertificate, finish: s.copyKubeconfigs},
+		{name: "remove the old CAs", prepare: useNewFile, command: "leasehold pki rotate finish", finish: s.copyKubeconfigs, effect: func(host string) {
 			trusts(1)(host)
+			s.checkServingCertificate(host)
 			s.checkRejected("dave.lost", host)
 		}},
 	}
+}
+
+// checkPeerCertificate checks that one of the first three hosts has the peer certificate that pki/ has for its node.
+func (s *site) checkPeerCertificate(host string) {
+	want, err := os.ReadFile("/home/ann/pki/n" + strings.TrimPrefix(host, "host") + "/peer.crt")
+	require.NoError(s.t, err)
+	assert.Contains(s.t, s.onDisk(host, "cat /etc/leasehold/peer.crt"), strings.TrimSpace(string(want)), host)
 }
 
 // checkServingCertificate checks that one of the first three nodes presents the certificate that pki/ has for it.

@@ -29,7 +29,9 @@ type standIn struct {
 	tls     *tls.Config
 	revoked []string
 	users   []admin.User // of the first CA
-	failing bool
+	failing bool         // to list the users
+	partial bool         // its list of users is incomplete
+	status  admin.NodeStatus
 }
 
 // withStandIn runs init and then a test in simulated time, which advances only while no connection is open. All nodes but n1 fail every request.
@@ -67,17 +69,22 @@ func (n *standIn) deliver() {
 		Certificates: []tls.Certificate{load(n.t, ca.KeyPairAt("pki/n1/server"))},
 		ClientAuth:   tls.RequestClientCert, ClientCAs: pool(n.t, "pki/n1/ca.crt"),
 	}
-	n.locked(func() { n.tls = config })
+	peer := admin.Certificate{Name: "peer", Expires: load(n.t, ca.KeyPairAt("pki/n1/peer")).Leaf.NotAfter}
+	n.locked(func() { n.tls, n.status.Certificates = config, []admin.Certificate{peer} })
 }
 
 func (n *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if r.URL.Path == admin.StatusPath {
+		_ = json.NewEncoder(w).Encode(n.status)
+		return
+	}
 	if n.failing {
 		w.WriteHeader(http.StatusForbidden)
 		return
 	}
-	list := admin.UserList{Time: time.Now(), Revoked: n.revoked}
+	list := admin.UserList{Time: time.Now(), Revoked: n.revoked, Incomplete: n.partial}
 	if r.FormValue("issuer") == n.firstCA {
 		list.Users = n.users
 	}
@@ -129,9 +136,14 @@ func TestRotationGoesOnOnlyAfterTheNodesHaveThePreviousPhase(t *testing.T) {
 		refuses(t, "pki rotate switch", "node n1 does not trust the new CA yet")
 		n.deliver()
 		run(t, "pki rotate switch")
+		refuses(t, "pki rotate finish", "node n1 does not use its new peer certificate yet")
+		n.deliver()
+		run(t, "pki rotate finish")
+		refuses(t, "pki rotate switch", `the next phase is "finish"`)
 		refuses(t, "pki rotate finish", "node n1 does not serve a certificate from the new CA yet")
 		n.deliver()
 		run(t, "pki rotate finish")
+		refuses(t, "pki rotate finish", `the next phase is "start"`)
 	})
 }
 
@@ -149,7 +161,12 @@ func TestRotationFinishesOnlyIfNobodyUsesTheOldCA(t *testing.T) {
 		refuses(t, "pki rotate finish", "the check for users of the old CA failed")
 		n.locked(func() { n.failing, n.users = false, []admin.User{{Name: "app", Connected: true, LastUsed: time.Now()}} })
 		refuses(t, "pki rotate finish", "these users still use the old CA")
+		n.locked(func() { n.users = []admin.User{{Name: "app", LastUsed: time.Now().Add(-12 * time.Hour)}} })
+		refuses(t, "pki rotate finish", `user "app" (last used at`)
 		run(t, "pki revoke --user app")
+		n.locked(func() { n.partial = true })
+		refuses(t, "pki rotate finish", "too many users to list")
+		n.locked(func() { n.partial = false })
 		run(t, "pki rotate finish")
 	})
 }

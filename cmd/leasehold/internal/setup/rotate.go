@@ -17,13 +17,16 @@ func pkiRotateCommand() *cobra.Command {
 init" created, without a restart. Run the phases in order:
 
   start    creates the new CAs; nodes and clients trust the old and the new ones
-  switch   nodes and clients get certificates from the new CAs
-  finish   nodes and clients stop trusting the old CAs
+  switch   clients and peers get certificates from the new CAs
+  finish   nodes serve certificates from the new CA, and reject the old CAs
 
 After each phase, copy the files that it lists to the clients, and run
 "leasehold config deliver". The next phase checks that the nodes are up to date.
-"finish" also fails while an active client uses the old CA. It only warns about
-idle ones.
+A client that you miss keeps working, and "finish" fails until every user that
+the nodes have seen with the old CA has used the new one or is revoked.
+
+Once "finish" is delivered, run it again and deliver the result, to remove the
+old CA from the files of clients and proxies.
 
 A client's new certificate has the same name, groups and expiry date. Revoked
 certificates are not replaced.
@@ -43,7 +46,7 @@ kubeconfig before "switch". If all of --dir is lost, first rebuild it with
 		RunE:      runE(&r.Dir, func(cmd *cobra.Command, args []string) error { return r.Run(cmd.Context(), args[0]) }),
 	}
 	registerAuthorities(&r.Place, command.Flags())
-	command.Flags().BoolVar(&r.Unchecked, "force", false, "continue even if a node is down, a node lacks the previous phase's files, or a client still uses the old CA")
+	command.Flags().BoolVar(&r.Unchecked, "force", false, "continue even if a node is down, a node lacks the previous phase's files, a retired node is still a member, or a client still uses the old CA")
 	command.Flags().BoolVar(&r.LostKeys, "lost-keys", false, "start the rotation although the keys of the current CAs are lost; every client needs a new kubeconfig")
 	return command
 }

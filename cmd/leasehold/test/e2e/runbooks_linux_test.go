@@ -205,7 +205,7 @@ func TestRunbookRotatesTheCAsWhileClientsAreServed(t *testing.T) {
 		o.assertServes(lease, 1, 2, 3)
 		if strings.Contains(commands, "rotate start") {
 			out, _ := o.try("leasehold pki rotate switch; leasehold pki rotate finish")
-			require.Contains(t, out, "n1 does not serve a certificate from the new CA yet")
+			require.Contains(t, out, "n1 does not use its new peer certificate yet")
 		}
 		if strings.Contains(commands, "rotate switch") {
 			out, err := o.try("leasehold pki rotate finish")

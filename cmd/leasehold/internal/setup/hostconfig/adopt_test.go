@@ -190,7 +190,7 @@ func TestRemovedCAIsNotSilentlyTrusted(t *testing.T) {
 	s.edit("abc", "ca.crt", corp)
 	s.run("pki rotate finish --force")
 	s.deliver(s.adopt("abc") + " --prefer n1")
-	assert.Equal(t, s.sh("cat pki/ca.crt")+corp, s.read("a", "ca.crt"))
+	assert.Equal(t, s.sh("cat pki/rotation/new-ca.crt")+corp, s.read("a", "ca.crt"))
 	s.add("pki/config/ca.crt", old)
 	assert.Contains(t, program.Messages(t, "config", "bundle"), "rotated out")
 }

@@ -77,9 +77,11 @@ func TestFilesOfEachRotationPhaseWorkWithThoseOfTheNext(t *testing.T) {
 	}
 	first := links()
 	s.refuses("pki rotate switch --force", `the next phase is "start"`)
-	for _, phase := range []string{"start", "start", "switch", "switch", "finish"} {
+	for _, phase := range []string{"start", "start", "switch", "switch", "finish", "finish"} {
 		before := links()
-		s.sh("rm moved.kubeconfig")
+		if phase != "finish" {
+			s.sh("rm moved.kubeconfig")
+		}
 		s.deliver("pki rotate --force " + phase)
 		for k, now := range links() {
 			for _, pair := range [][2]string{now, {before[k][0], now[1]}, {now[0], before[k][1]}} {

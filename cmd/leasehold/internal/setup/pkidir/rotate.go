@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -15,7 +14,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/internal/revocation"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/fileset"
 )
@@ -27,11 +25,21 @@ const (
 	formerCAs = "former-cas.pem"
 )
 
-// The phases of a rotation. The files of one phase work with those of the next, so hosts and clients can get them in any order.
+// The phases of a rotation. The files of one step work with those of the next, so hosts and clients can get them in any
+// order. That takes four steps, each of which needs the previous one everywhere, so PhaseFinish has two:
+//
+//	step        nodes accept  clients and peers present  nodes serve  clients and proxies trust
+//	start       both          old                        old          both
+//	switch      both          new                        old          both
+//	finish      new           new                        new          both
+//	finish, end new           new                        new          new
+//
+// A client that presents a new certificate has a file that trusts the new CA, so the nodes can tell when it is safe to
+// serve new certificates. They already do after a switch without the old key, or by v0.7.0. Then only the end is left.
 const (
-	PhaseStart  = "start"  // everyone trusts both CAs
-	PhaseSwitch = "switch" // the new CAs sign all certificates
-	PhaseFinish = "finish" // everyone trusts only the new CAs
+	PhaseStart  = "start"
+	PhaseSwitch = "switch"
+	PhaseFinish = "finish"
 )
 
 // Rotation is one run of pki rotate.
@@ -40,7 +48,8 @@ type Rotation struct {
 	Unchecked bool // do not check that the nodes have the previous phase
 	LostKeys  bool // start even if a current CA has no key
 
-	phase          string
+	phase, last    string // of this run and of the previous one
+	ends           bool   // the nodes serve new certificates, so this run of PhaseFinish removes the old CAs everywhere
 	trusted        *ca.Separation
 	clients, peers rotatedCA
 }
@@ -60,6 +69,7 @@ func (r *Rotation) Run(ctx context.Context, phase string) (err error) {
 	if err := errors.Join(r.Place.Validate(), r.requireSource(), r.checkOrder()); err != nil {
 		return err
 	}
+	r.ends = phase == PhaseFinish && !fileset.Exists(r.Place.ServerCA().Cert)
 	unknown, err := checkNotOutdated(ctx, &r.Dir, r.cluster.Nodes) // it would replace a revoked certificate by a valid one
 	if err != nil {
 		return err
@@ -74,19 +84,21 @@ func (r *Rotation) Run(ctx context.Context, phase string) (err error) {
 	if err := errors.Join(r.trusted.Check(), ca.Separate(r.clients.next, r.peers.old).Check(), ca.Separate(r.clients.old, r.peers.next).Check()); err != nil {
 		return err
 	}
+	if err := r.checkNodes(ctx); err != nil {
+		return err
+	}
 	for _, node := range r.cluster.Nodes {
-		if err := r.awaitPreviousPhase(ctx, node); err != nil {
-			return fmt.Errorf("nothing was changed, because node %s %w\nrun `leasehold config deliver` to install the files of the previous rotation phase, or add --force to skip this check", node.ID, err)
-		}
 		if err := r.rotateNode(node); err != nil {
 			return err
 		}
 	}
-	if err := errors.Join(r.checkOldUsers(ctx), r.placeCA(r.clients), r.placeCA(r.peers)); err != nil {
+	if err := errors.Join(r.checkOldUsers(ctx), r.placeServerCA(), r.placeCA(r.clients), r.placeCA(r.peers)); err != nil {
 		return err
 	}
-	if err := r.rotateClients(ctx, unknown); err != nil {
-		return err
+	if phase != PhaseFinish || r.ends {
+		if err := r.rotateClients(ctx, unknown); err != nil {
+			return err
+		}
 	}
 	r.recordPhase()
 	if phase == PhaseStart && !r.clients.old.CanSign() {
@@ -136,12 +148,12 @@ func (r *Rotation) checkOrder() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	last := strings.TrimSpace(string(data))
-	next := map[string]string{"": PhaseStart, PhaseStart: PhaseSwitch, PhaseSwitch: PhaseFinish}[last]
+	r.last = strings.TrimSpace(string(data))
+	next := map[string]string{"": PhaseStart, PhaseStart: PhaseSwitch, PhaseSwitch: PhaseFinish, PhaseFinish: PhaseFinish}[r.last]
 	switch {
-	case r.phase != last && r.phase != next:
+	case r.phase != r.last && r.phase != next:
 		return fmt.Errorf("wrong rotation phase, so nothing was changed: the next phase is %q\nto install the files of the current phase again, run `leasehold config deliver`", next)
-	case last != "" && r.Place.CA.Cert+r.Place.PeerCA.Cert != "":
+	case r.last != "" && r.Place.CA.Cert+r.Place.PeerCA.Cert != "":
 		return errors.New("a CA rotation is in progress, and its new CAs cannot be changed; omit --ca-cert and --peer-ca-cert")
 	}
 	return nil
@@ -193,7 +205,7 @@ func (r *Rotation) copyCA(from, to ca.KeyPair, open func(ca.KeyPair) (*ca.Author
 	return authority, err
 }
 
-// signer returns the CA that signs in this phase.
+// signer returns the CA that signs the certificates of clients or peers in this phase.
 func (r *Rotation) signer(authority rotatedCA) *ca.Authority {
 	if r.phase == PhaseStart && authority.old.CanSign() {
 		return authority.old
@@ -203,7 +215,7 @@ func (r *Rotation) signer(authority rotatedCA) *ca.Authority {
 
 // retrust returns the CAs that a client trusts in this phase, if it has trusted current.
 func (r *Rotation) retrust(current []byte, authority rotatedCA) []byte {
-	if r.phase == PhaseFinish {
+	if r.ends || r.phase == PhaseFinish && authority == r.peers {
 		return ca.WithCAs(authority.next.PEM, ca.WithoutCAs(current, authority.old.PEM))
 	}
 	return ca.WithCAs(ca.WithCAs(current, authority.old.PEM), authority.next.PEM)
@@ -214,6 +226,26 @@ func (r *Rotation) placeCA(authority rotatedCA) error {
 	key, err := r.Out.Read(r.signer(authority).Files.Key)
 	ca.KeyPairAt(filepath.Join(r.Place.Dir, authority.name)).AddTo(&r.Out, r.retrust(r.signer(authority).PEM, authority), key)
 	return err
+}
+
+// placeServerCA makes renewals and new nodes get serving certificates from the old CA, from the switch until the finish.
+func (r *Rotation) placeServerCA() error {
+	files := r.Place.ServerCA()
+	switch {
+	case r.phase == PhaseSwitch && r.last == PhaseStart && r.clients.old.CanSign():
+		_, err := r.copyCA(r.clients.old.Files, files, ca.OpenAuthority)
+		return err
+	case r.phase == PhaseFinish:
+		r.Out.Remove(files.Cert)
+		r.Out.Remove(files.Key)
+	}
+	return nil
+}
+
+// changesServers reports whether this run gives the nodes serving certificates from the new CA. Without the old key,
+// the old ones cannot be renewed, so that does not wait for the finish.
+func (r *Rotation) changesServers() bool {
+	return r.phase == PhaseFinish && !r.ends || r.phase == PhaseSwitch && !r.clients.old.CanSign()
 }
 
 // addMissingPairs is for a node that was down when the directory was rebuilt.
@@ -239,28 +271,66 @@ func (r *Rotation) rotateNode(node Node) error {
 			return err
 		}
 		if r.phase == PhaseFinish {
-			for _, authority := range ca.CertificatesIn(ca.WithoutCAs(current, slices.Concat(ca.Encode(r.clients.old.All), ca.Encode(r.peers.old.All), ca.Encode(next.Trusted)))) {
-				r.note("warning: the nodes also stop trusting the CA %q. To keep trusting that CA, add its certificate to %s before you run `leasehold config deliver`", authority.Subject, r.source(name))
+			if err := r.checkOtherCAs(node, name, ca.WithoutCAs(current, ca.Encode(next.Trusted))); err != nil {
+				return err
 			}
 			current = nil
 		}
 		r.Out.Put(r.kept(node, name), ca.WithCAs(current, ca.Encode(next.Trusted)), 0o644)
 	}
-	if current, err := r.Out.Read(r.kept(node, "server-ca.crt")); err == nil {
-		r.Out.Put(r.kept(node, "server-ca.crt"), r.retrust(current, r.clients), 0o644)
+	r.retrustProxies(node)
+	if r.phase == PhaseSwitch {
+		if err := r.Place.ReplacePair(&r.Out, r.kept(node, "peer"), ca.PeerTemplate(node.ID), r.peers.next); err != nil {
+			return err
+		}
 	}
-	if r.Place.Signed(r.kept(node, "etcd/server"), r.clients.old) {
-		r.note("the client CA also signs the etcd port certificates, so kube-apiserver must trust the new CA\n%s contains the old and new CAs: add both to kube-apiserver's --etcd-cafile before you deliver the \"switch\" phase", filepath.Join(r.Place.Dir, "ca.crt"))
+	return r.rotateServer(node)
+}
+
+// checkOtherCAs returns an error if the finish would drop a CA from a node's file that is not part of the rotation.
+func (r *Rotation) checkOtherCAs(node Node, name string, dropped []byte) error {
+	wanted, _ := r.Out.Read(r.source(name)) // it is usually missing
+	expected := slices.Concat(ca.Encode(r.clients.old.All), ca.Encode(r.peers.old.All), ca.Encode(ca.CertificatesIn(wanted)))
+	others := ca.CertificatesIn(ca.WithoutCAs(dropped, expected))
+	if len(others) == 0 || r.Unchecked {
+		return nil
 	}
-	for _, pair := range []struct {
-		base     string
-		template x509.Certificate
-		ca       rotatedCA
-	}{{"server", ca.ServerTemplate(node.ID), r.clients}, {"peer", ca.PeerTemplate(node.ID), r.peers}, {"etcd/server", ca.ServerTemplate(node.ID), r.clients}} {
-		base := r.kept(node, pair.base)
-		lost := pair.base == "server" && !pair.ca.old.CanSign() // its signer may be the other CA of an unfinished rotation
-		if r.phase == PhaseSwitch && (pair.base == "peer" || lost || r.Place.Signed(base, pair.ca.old) || r.Place.Signed(base, pair.ca.next)) {
-			if err := r.Place.ReplacePair(&r.Out, base, pair.template, pair.ca.next); err != nil {
+	return fmt.Errorf("nothing was changed, because the nodes would also stop trusting the CA %q\n"+
+		"to keep that CA, add its certificate to %s; to drop it, delete it from %s", others[0].Subject, r.source(name), r.kept(node, name))
+}
+
+// retrustProxies sets the CAs by which a host's proxies verify the nodes. Without server-ca.crt, they use ca.crt, which
+// loses the old CA while other nodes may still serve its certificates.
+func (r *Rotation) retrustProxies(node Node) {
+	path := r.kept(node, "server-ca.crt")
+	current, err := r.Out.Read(path)
+	if err != nil && (r.phase != PhaseFinish || r.ends) {
+		return
+	}
+	next := r.retrust(current, r.clients)
+	if r.ends && ca.WithoutCAs(next, ca.Encode(r.trusted.Users.Trusted)) == nil {
+		r.Out.Remove(path)
+		return
+	}
+	r.Out.Put(path, next, 0o644)
+}
+
+// rotateServer replaces the certificates of a node's API port and etcd port, unless another CA has signed them.
+func (r *Rotation) rotateServer(node Node) error {
+	server, etcd := r.kept(node, "server"), r.kept(node, "etcd/server")
+	if r.Place.Signed(etcd, r.clients.old) && !r.changesServers() {
+		phase := PhaseFinish
+		if !r.clients.old.CanSign() {
+			phase = PhaseSwitch
+		}
+		r.note("the client CA also signs the etcd port certificates, so kube-apiserver must trust the new CA\n"+
+			"%s contains the old and new CAs: add both to kube-apiserver's --etcd-cafile before the %q phase",
+			filepath.Join(r.Place.Dir, "ca.crt"), phase)
+	}
+	for _, base := range []string{server, etcd} {
+		lost := base == server && !r.clients.old.CanSign() // its signer may be the other CA of an unfinished rotation
+		if r.changesServers() && (lost || r.Place.Signed(base, r.clients.old)) {
+			if err := r.Place.ReplacePair(&r.Out, base, ca.ServerTemplate(node.ID), r.clients.next); err != nil {
 				return err
 			}
 		}
@@ -268,54 +338,24 @@ func (r *Rotation) rotateNode(node Node) error {
 	return nil
 }
 
-// awaitPreviousPhase gives a node time to reload its files.
-func (r *Rotation) awaitPreviousPhase(ctx context.Context, node Node) error {
-	for deadline := time.Now().Add(5 * time.Second); r.phase != PhaseStart && !r.Unchecked; time.Sleep(200 * time.Millisecond) {
-		if err := r.checkPreviousPhase(ctx, node); err == nil || ctx.Err() != nil || time.Now().After(deadline) {
-			return err
-		}
-	}
-	return nil
-}
-
-// checkPreviousPhase looks at a TLS handshake with the API port. A bundle is installed as a whole, so this covers the other files too.
-func (r *Rotation) checkPreviousPhase(ctx context.Context, node Node) error {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	trusts := false
-	dialer := tls.Dialer{Config: &tls.Config{
-		InsecureSkipVerify: true, // nothing is sent, and the old certificate may have expired
-		GetClientCertificate: func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			trusts = slices.ContainsFunc(request.AcceptableCAs, func(name []byte) bool { return bytes.Equal(name, r.clients.next.Cert.RawSubject) })
-			return &tls.Certificate{}, nil
-		},
-	}}
-	conn, err := dialer.DialContext(ctx, "tcp", node.API.String())
-	if err != nil {
-		return fmt.Errorf("does not respond: %w", err)
-	}
-	defer conn.Close()
-	served := conn.(*tls.Conn).ConnectionState().PeerCertificates[:1]
-	switch {
-	case !trusts:
-		return errors.New("does not trust the new CA yet")
-	case r.phase == PhaseFinish && !bundle.Trusts(r.clients.next.PEM, ca.Encode(served)):
-		return errors.New("does not serve a certificate from the new CA yet")
-	}
-	return nil
-}
-
 func (r *Rotation) recordPhase() {
 	authority := filepath.Join(r.Place.Dir, "ca.crt")
-	switch r.phase {
-	case PhaseStart:
+	if r.phase == PhaseFinish {
+		removed := ca.WithCAs(r.removedCAs(), ca.Encode([]*x509.Certificate{r.clients.old.Cert, r.peers.old.Cert}))
+		r.Out.Put(filepath.Join(r.Place.Dir, recordDir, formerCAs), removed, 0o644)
+	}
+	switch {
+	case r.phase == PhaseStart:
 		r.note("also copy %s to all other clients and load balancers that verify the nodes\nwhen all clients have their new files, run: leasehold pki rotate switch%s", authority, r.dirFlag())
-	case PhaseSwitch:
+	case r.phase == PhaseSwitch:
 		r.note("when all clients use their new files, run: leasehold pki rotate finish%s", r.dirFlag())
 		r.Out.Put(r.state("phase"), []byte(PhaseSwitch+"\n"), 0o644)
-	case PhaseFinish:
+	case !r.ends:
+		r.note("clients and proxies must trust the old CA until all nodes have their new certificates\n"+
+			"after the delivery, remove it from their files by running this again: leasehold pki rotate finish%s", r.dirFlag())
+		r.Out.Put(r.state("phase"), []byte(PhaseFinish+"\n"), 0o644)
+	default:
 		r.note("also copy %s to all other clients and load balancers that verify the nodes, and replace your backup of %s", authority, r.Place.Dir)
-		r.Out.Put(filepath.Join(r.Place.Dir, recordDir, formerCAs), ca.WithCAs(r.removedCAs(), ca.Encode([]*x509.Certificate{r.clients.old.Cert, r.peers.old.Cert})), 0o644)
 		r.Out.Remove(r.state("phase")) // first, because it says that the others exist
 		for _, authority := range []*ca.Authority{r.clients.old, r.clients.next, r.peers.old, r.peers.next} {
 			r.Out.Remove(authority.Files.Key)

@@ -1,10 +1,13 @@
 package pkidir
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -22,31 +25,38 @@ const (
 	activeFor = 15 * time.Second
 )
 
-// checkOldUsers returns an error if the phase would cut off an active client, and warns about those that have not been seen since.
+// checkOldUsers returns an error if the step would cut off a user that the nodes have seen with the old CA.
 func (r *Rotation) checkOldUsers(ctx context.Context) error {
-	cutsOff := r.phase == PhaseFinish || r.phase == PhaseSwitch && !r.clients.old.CanSign() // only a new kubeconfig trusts the new CA
-	for began := time.Now(); cutsOff; time.Sleep(500 * time.Millisecond) {
-		old, err := r.usersOf(ctx, r.clients.old)
-		r.dropRevoked(old)
-		next, _ := r.usersOf(ctx, r.clients.next) // without it, no user counts as switched
-		active, idle, stuck := r.describeOldUsers(old, next, time.Now())
-		switch waited := time.Since(began); {
-		case err != nil && !r.Unchecked:
-			return fmt.Errorf("nothing was changed, because the check for users of the old CA failed: %w; fix that, or add --force", err)
-		case active != "" && !r.Unchecked && (waited > reloadTime && stuck || waited > reloadTime+activeFor):
-			return fmt.Errorf("nothing was changed, because these users still use the old CA and would lose their Leases.\nCopy each user's new kubeconfig or certificate to all of its clients, "+
-				"and restart any client that does not reload the file. To continue anyway, add --force.\nIf a user has no new kubeconfig yet, create one with the command below (add --local-proxy for a client that uses `leasehold proxy`):%s", active+idle)
-		case active != "" && !r.Unchecked:
-			continue
-		case err != nil:
-			r.note("warning: failed to check whether any client still uses a certificate from the old CA: %v", err)
-		}
-		if active+idle != "" {
-			r.note("warning: the users listed below may still have certificates from the old CA. Clients that use those certificates will lose access.\nIf a user has no new kubeconfig yet, create one with the command below (add --local-proxy for a client that uses `leasehold proxy`):%s", active+idle)
-		}
-		break
+	cutsOff := r.changesServers() || r.ends && r.last != PhaseFinish
+	if !cutsOff || r.Unchecked {
+		return nil
 	}
-	return nil
+	for began := time.Now(); ; time.Sleep(500 * time.Millisecond) {
+		old, oldErr := r.usersOf(ctx, r.clients.old)
+		next, nextErr := r.usersOf(ctx, r.clients.next)
+		if err := cmp.Or(oldErr, nextErr); err != nil {
+			return fmt.Errorf("nothing was changed, because the check for users of the old CA failed: %w; fix that, or add --force", err)
+		}
+		r.dropRevoked(old)
+		users := r.describeOldUsers(old, next, time.Now())
+		waited := time.Since(began)
+		if users.active != "" && (waited <= reloadTime || !users.stuck && waited <= reloadTime+activeFor) {
+			continue
+		}
+		if users.active+users.idle != "" {
+			return fmt.Errorf("nothing was changed, because these users still use the old CA and would lose access.\n"+
+				"Copy each user's new kubeconfig or certificate to all of its clients, and restart any client that does not reload the file.\n"+
+				"An idle client must then send one request, for example with `leasehold leases`. If a user needs no access, revoke it with `leasehold pki revoke --user NAME`.\n"+
+				"To cut these clients off, add --force.\n"+
+				"If a user has no new kubeconfig yet, create one with the command below (add --local-proxy for a client that uses `leasehold proxy`):%s",
+				users.active+users.idle)
+		}
+		if len(users.mixed) > 0 {
+			r.note("warning: these users have switched to the new CA, but not all their clients at once: %s\n"+
+				"the nodes cannot tell a user's clients apart, so check that each has its new file", strings.Join(users.mixed, ", "))
+		}
+		return nil
+	}
 }
 
 // dropRevoked deletes the users who were revoked after their last request, so that nobody is told to issue them a certificate.
@@ -63,9 +73,15 @@ func (r *Rotation) dropRevoked(users map[string]admin.User) {
 	})
 }
 
-// describeOldUsers returns lines about the users of the old CA, except those who have switched. stuck reports that one is connected, and
-// has never used the next CA.
-func (d *Dir) describeOldUsers(old, next map[string]admin.User, now time.Time) (active, idle string, stuck bool) {
+// oldUsers sorts the users of the old CA, except those whose clients have switched together.
+type oldUsers struct {
+	active string   // lines about those who use it now
+	idle   string   // lines about those who have not used the next CA since, such as a nightly job
+	mixed  []string // quoted names of those who have, but who used both CAs for a while
+	stuck  bool     // one is connected, and has never used the next CA
+}
+
+func (d *Dir) describeOldUsers(old, next map[string]admin.User, now time.Time) (users oldUsers) {
 	for _, name := range slices.Sorted(maps.Keys(old)) {
 		user, switched := old[name], next[name].FirstUsed
 		seen := "last used at " + user.LastUsed.UTC().Format(time.RFC3339)
@@ -75,15 +91,18 @@ func (d *Dir) describeOldUsers(old, next map[string]admin.User, now time.Time) (
 		text := fmt.Sprintf("\n  user %q (%s):\n    %s", name, seen, d.kubeconfigCommand(name, user.Groups))
 		switch {
 		case user.Connected && switched.IsZero():
-			active, stuck = active+text, true
+			users.active += text
+			users.stuck = true
 		case now.Sub(user.LastUsed) < activeFor && (user.Connected || user.LastUsed.After(switched)):
-			active += text
+			users.active += text
+		case user.LastUsed.After(next[name].LastUsed):
+			users.idle += text
 		case user.Connected, // a client that has switched may have left it open
 			user.LastUsed.Sub(switched) > time.Minute: // the clients of one user do not switch at the same instant
-			idle += text
+			users.mixed = append(users.mixed, strconv.Quote(name))
 		}
 	}
-	return active, idle, stuck
+	return users
 }
 
 // kubeconfigCommand returns the command that issues a kubeconfig for a user.
@@ -101,15 +120,23 @@ func (d *Dir) kubeconfigCommand(name string, groups []string) string {
 	return strings.Join(append(words, "--force"), " ")
 }
 
-// usersOf returns the users of a CA by name, with times by the local clock. After an error, it still returns those of the other nodes.
-func (d *Dir) usersOf(ctx context.Context, by *ca.Authority) (map[string]admin.User, error) {
-	users := map[string]admin.User{}
-	err := askUsers(ctx, d, nil, by.Cert.Subject.String(), func(list admin.UserList) {
+// usersOf returns the users of a CA by name, with times by the local clock. It fails unless every node lists all of them.
+func (r *Rotation) usersOf(ctx context.Context, of *ca.Authority) (map[string]admin.User, error) {
+	by, err := r.Place.Clients()
+	if err != nil {
+		return nil, err
+	}
+	users, incomplete := map[string]admin.User{}, false
+	err = askUsers(ctx, &r.Dir, by, of.Cert.Subject.String(), func(list admin.UserList) {
+		incomplete = incomplete || list.Incomplete
 		behind := time.Since(list.Time)
 		for _, user := range list.Users {
 			users[user.Name] = mergeUse(users[user.Name], user, behind)
 		}
 	})
+	if err == nil && incomplete {
+		err = errors.New("a node has too many users to list")
+	}
 	return users, err
 }
 
