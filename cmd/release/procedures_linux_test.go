@@ -93,6 +93,7 @@ func (s *site) operate() {
 	for _, phase := range []string{"1. Trust the new CAs", "2. Switch to new certificates", "3. Remove the old CAs"} {
 		assert.NotContains(s.t, s.follow("certificates.md", phase), "RESTART")
 		s.copyKubeconfigs()
+		s.useKubeconfigs()
 		s.requireHeld()
 	}
 	s.checkRejected("old-ca", threeHosts...)
@@ -118,6 +119,11 @@ func (s *site) copyKubeconfigs() {
 			s.run("scp $1 $2:next; ssh $2 mv next $1", name+".kubeconfig", host)
 		}
 	}
+}
+
+// useKubeconfigs sends a request with each file, which shows the nodes that an idle user has the new one. Some are revoked.
+func (s *site) useKubeconfigs() {
+	s.run(`for file in *.kubeconfig; do kubectl --kubeconfig "$file" --context node-1 get --raw /apis >/dev/null 2>&1 || :; done`)
 }
 
 // reuseHosts replaces a node on its own host, and adds and removes one on a retired host.

@@ -186,7 +186,7 @@ func (s *site) certificateProcedures() []procedure {
 	}
 	useNewFile := func() {
 		assert.Contains(s.t, s.fails("leasehold pki rotate finish"), `user "dave"`, "an idle user has not used the new CA")
-		s.run("kubectl --kubeconfig dave.kubeconfig get --raw /apis >/dev/null")
+		s.useKubeconfigs()
 	}
 	return []procedure{
 		{name: "renew the certificates", command: "leasehold pki renew", effect: s.checkServingCertificate},

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"os"
+	"regexp"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -71,6 +72,10 @@ func (s *site) losePKI() {
 		s.run(issue(name, host) + " --force")
 	}
 	s.copyKubeconfigs()
+	refusal, _ := s.try("leasehold pki rotate switch") // it names the idle users, and can be repeated
+	for _, idle := range regexp.MustCompile(`last used at .*\n +(leasehold kubeconfig --user (\S+).*)`).FindAllStringSubmatch(refusal, -1) {
+		s.run(idle[1]+"; kubectl --kubeconfig $1.kubeconfig --context node-1 get --raw /apis >/dev/null", idle[2])
+	}
 	s.follow("certificates.md", "3. Replace the old CAs")
 	s.checkRejected("admin.lost", threeHosts...)
 	s.checkAllowed("worker", true, threeHosts...)
