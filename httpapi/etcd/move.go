@@ -3,6 +3,7 @@ package etcd
 import (
 	"cmp"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
 
 	"github.com/leasehold/leasehold/httpapi/etcd/internal/mainetcd"
@@ -36,6 +37,9 @@ const MoveSettle = move.Settle
 func NewMain(calls, bulk grpc.ClientConnInterface, prefix string) *Main {
 	return mainetcd.New(calls, bulk, cmp.Or(prefix, DefaultPrefix))
 }
+
+// Original returns a sealed object with the value that its seal contains, or nil if there is none.
+func Original(sealed *mvccpb.KeyValue) *mvccpb.KeyValue { return mainetcd.Original(sealed) }
 
 // NewMover returns a Mover. The caller runs it while its node leads, and passes other members' questions to its method Answer.
 func NewMover(config MoveConfig) *Mover { return move.New(config) }

@@ -151,7 +151,7 @@ func (t *moveTrial) command(ctx context.Context, command string) error {
 		call, cancel := context.WithCancel(call)
 		defer cancel()
 		defer context.AfterFunc(ctx, cancel)()
-		status, err := mover.(*etcd.Mover).Do(call, etcd.MoveRequest{Command: command, Force: true})
+		status, err := mover.(*etcd.Mover).Do(call, etcd.MoveRequest{Command: command, Force: true, Seal: command == "cut"})
 		if err == nil && status.Waiting != "" {
 			return errors.New(status.Waiting)
 		}

@@ -47,8 +47,8 @@ First install Leasehold on the control plane hosts: as static Pods with
   1. leasehold move start       (copy the Leases, and proxy to etcd)
   2. Add --etcd-servers-overrides to kube-apiserver, as printed by
      "leasehold kubernetes patch". Restart one kube-apiserver at a time.
-  3. leasehold move cut         (store the Leases in Leasehold)
-  4. leasehold move seal FILE   (make etcd's old Leases unreadable)
+  3. leasehold move cut         (store the Leases in Leasehold, and make
+     etcd's old Leases unreadable)
 
 To roll back:
 
@@ -70,8 +70,7 @@ If you can stop all kube-apiservers, you can migrate with a backup instead: see
     leasehold kubernetes patch config | kubectl replace -f -
 
   # Complete it, after all kube-apiservers have restarted with the override
-  leasehold move cut
-  leasehold move seal leases.sealed`,
+  leasehold move cut`,
 		Args: cobra.NoArgs,
 	}
 	command.AddCommand(startCommand(), statusCommand(), cutCommand(), sealCommand(), unsealCommand(), backCommand(), finishCommand())
@@ -119,6 +118,9 @@ func (s *moveStep) run(ctx context.Context, shown *progress) (etcd.MoveStatus, e
 		case isAnswer && refused.Code == http.StatusConflict:
 			return status, errors.New("rejected: " + refused.Message)
 		case ctx.Err() != nil, time.Now().After(giveUp), isAnswer && refused.Code < http.StatusServiceUnavailable, !isAnswer && began.IsZero():
+			if !began.IsZero() {
+				err = fmt.Errorf("%w\n`leasehold move %s` is not complete: run it again", err, s.request.Command)
+			}
 			return status, err
 		default:
 			shown.show(err.Error())
@@ -203,29 +205,6 @@ from "leasehold kubernetes patch". After the last one, run "leasehold move cut".
 	})
 	command.Flags().BoolVar(&step.request.Force, "force", false, "skip the check that Leases are being renewed in etcd; use it, for example, when no kube-apiserver is running")
 	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "also migrate LeaseCandidates; use it if kube-apiserver's --etcd-servers-overrides names coordination.k8s.io/*")
-	return command
-}
-
-func cutCommand() *cobra.Command {
-	var step moveStep
-	command := step.command(&cobra.Command{
-		Use:   "cut",
-		Short: "Cut over: store the Leases in Leasehold instead of etcd",
-		Long: `Cut over: store the Leases in Leasehold instead of etcd. All kube-apiservers
-must already write through Leasehold: the command waits until no Lease write has
-bypassed Leasehold for 30 seconds. Lease requests pause during the cutover,
-usually for less than a second.
-
-Next, run "leasehold move seal" to make the old Leases in etcd unreadable. To
-undo the cutover, use "leasehold move back".`,
-		Example: `  # Cut over to Leasehold
-  leasehold move cut --kubeconfig admin.kubeconfig
-
-  # Cut over without waiting for the kube-apiserver of retired host4
-  leasehold move cut --gone host4 --kubeconfig admin.kubeconfig`,
-	}, tellDone)
-	command.Flags().StringSliceVar(&step.request.Gone, "gone", nil, "host name or identity Lease name of a kube-apiserver that was permanently removed; the cutover does not wait for it")
-	command.Flags().BoolVar(&step.request.Force, "force", false, "continue even if a Leasehold node does not respond or cannot read the main etcd")
 	return command
 }
 

@@ -24,39 +24,44 @@ import (
 
 // sealing is the command move seal.
 type sealing struct {
-	leasehold admin.Client
+	leasehold *admin.Client
 	etcd      etcdFlags
-	target    backupfile.Target
+	target    backupfile.Target // without a File, nothing is saved
 	dryRun    bool
 }
 
 func sealCommand() *cobra.Command {
-	var s sealing
+	s := sealing{leasehold: new(admin.Client)}
 	command := &cobra.Command{
 		Use:   "seal FILE [--endpoints URL,...]",
-		Short: "Save etcd's old Leases to a file, then make them unreadable",
-		Long: `Seal the old Leases that a migration leaves in the Kubernetes cluster's main
-etcd. The command saves them to FILE, then overwrites them with a value that
-kube-apiserver cannot decode. Run it after "leasehold move cut", and keep FILE:
-"leasehold move unseal" needs it to undo the seal.
+		Short: "Save etcd's old Leases to a file, and seal any that are readable",
+		Long: `Save the old Leases that a migration leaves in the Kubernetes cluster's main
+etcd to FILE, and seal any that are still readable. A migration does not need
+this command, because "leasehold move cut" seals them.
 
-Sealing prevents a second leader: if a kube-apiserver loses its
---etcd-servers-overrides, it gets an error instead of etcd's old Leases. The
-error explains the fix. Seals from older releases lack this explanation; run the
-command again to add it.
+A seal is a value that kube-apiserver cannot decode. If a kube-apiserver loses
+its --etcd-servers-overrides, it gets an error that explains the fix, instead of
+electing a second leader. Seals from releases up to v0.3.1 lack this
+explanation, and the command adds it.
 
 Leases that are created after the cutover are not protected, because etcd has no
 copy to seal. The kube-apiservers' identity Leases stay unsealed, so that
 Leasehold can raise an alarm if one is renewed directly in etcd.` + staticpod.Help,
-		Example: `  # Seal the old Leases, on a control plane host with the static Pod
+		Example: `  # Save the old Leases, on a control plane host with the static Pod
   leasehold move seal /var/backups/leasehold/leases.sealed
 
-  # Seal them with explicit connections to Leasehold and etcd
+  # Save them with explicit connections to Leasehold and etcd
   leasehold move seal leases.sealed --kubeconfig admin.kubeconfig \
 ` + etcdFlagsExample,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s.target.File = args[0]
+			if args[0] == "" || args[0] == backupfile.StandardStream || filekind.Of(args[0]) == filekind.Special {
+				return errors.New("FILE must be a regular file")
+			}
+			if err := s.target.Check(); err != nil {
+				return err
+			}
 			return s.run(cmd)
 		},
 	}
@@ -69,12 +74,6 @@ Leasehold can raise an alarm if one is renewed directly in etcd.` + staticpod.He
 
 func (s *sealing) run(cmd *cobra.Command) error {
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
-	if kind := filekind.Of(s.target.File); s.target.File == backupfile.StandardStream || kind == filekind.Special {
-		return errors.New("FILE must be a regular file, because `leasehold move unseal` needs it later")
-	}
-	if err := s.target.Check(); err != nil {
-		return err
-	}
 	status, err := s.status(ctx)
 	if err != nil {
 		return err
@@ -102,9 +101,12 @@ func (s *sealing) run(cmd *cobra.Command) error {
 		return nil
 	}
 	if len(readable) > 0 || !found.Sealed || len(client.main.OutdatedSeals(sealed)) > 0 {
-		if err := s.seal(cmd, client, status); err != nil {
-			return err
-		}
+		err = s.seal(cmd, client, status)
+	} else {
+		err = s.save(cmd, client, status.Gate, uint64(found.Now), nil, sealed)
+	}
+	if err != nil {
+		return err
 	}
 	if status, err = s.status(ctx); err != nil {
 		return err
@@ -121,7 +123,7 @@ func sealedRange(client *etcdClient, status etcd.MoveStatus) string {
 
 // status returns Leasehold's status if it has taken over by a cut.
 func (s *sealing) status(ctx context.Context) (status etcd.MoveStatus, err error) {
-	switch err = askMove(ctx, &s.leasehold, http.MethodGet, nil, &status); {
+	switch err = askMove(ctx, s.leasehold, http.MethodGet, nil, &status); {
 	case err != nil:
 	case status.Phase != fsm.Own.String() || !etcd.Gate(status.Gate).IsClosed():
 		err = fmt.Errorf("rejected: the main etcd has no record of a cutover to this Leasehold cluster (`leasehold move cut`). The Leases are in %s.\nnext: %s", status.Store, status.Next)
@@ -140,24 +142,25 @@ func (s *sealing) seal(cmd *cobra.Command, client *etcdClient, status etcd.MoveS
 	if err != nil {
 		return fmt.Errorf("nothing was overwritten: %w", client.explain(err))
 	}
-	if len(readable) > 0 {
-		if err := s.save(cmd, client, status.Gate, uint64(claim), readable, sealed); err != nil {
-			return fmt.Errorf("nothing was overwritten: %w", err)
-		}
+	if err := s.save(cmd, client, status.Gate, uint64(claim), readable, sealed); err != nil {
+		return fmt.Errorf("nothing was overwritten: %w", err)
 	}
 	shown := &progress{to: cmd.ErrOrStderr()}
 	objects := append(client.main.OutdatedSeals(sealed), readable...)
 	if err := client.main.Seal(ctx, claim, objects, shown.count(len(objects), "sealed")); err != nil {
-		return fmt.Errorf("%w\nSome objects may already be overwritten. To finish, run the command again with the same file", client.explain(err))
+		return fmt.Errorf("%w\nSome objects may already be overwritten. To finish, run the command again", client.explain(err))
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "sealed %d objects; `leasehold move unseal %s` undoes this, even if Leasehold is down\n", len(readable), printable.ShellWord(s.target.File))
+	fmt.Fprintf(cmd.OutOrStdout(), "sealed %d objects; `leasehold move unseal` undoes this, even if Leasehold is down\n", len(readable))
 	return nil
 }
 
-// save saves the readable objects, and keeps those of the sealed ones that an earlier run has saved to the same file.
+// save saves the readable objects, and the sealed ones whose values are in their seals or already in the same file.
 func (s *sealing) save(cmd *cobra.Command, client *etcdClient, gate string, revision uint64, readable, sealed []*mvccpb.KeyValue) error {
+	earlier := savedValues(client, nil, sealed)
+	if s.target.File == "" || len(readable)+len(earlier) == 0 {
+		return nil
+	}
 	state := fsm.New(fsm.Options{}).State()
-	var earlier []*mvccpb.KeyValue
 	if filekind.Of(s.target.File) == filekind.Backup {
 		manifest, saved, err := backup.Read(s.target.File)
 		switch {
@@ -170,7 +173,7 @@ func (s *sealing) save(cmd *cobra.Command, client *etcdClient, gate string, revi
 		}
 	}
 	if lacking := len(sealed) - len(earlier); lacking > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %d objects were sealed by an earlier run and saved to another file; keep that file to unseal them\n", lacking)
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %d objects were sealed by an earlier release and saved to another file; keep that file to unseal them\n", lacking)
 	}
 	for _, kv := range append(earlier, readable...) {
 		object, err := client.keys.Decode(kv.Key, kv.Value)
@@ -190,13 +193,21 @@ func (s *sealing) save(cmd *cobra.Command, client *etcdClient, gate string, revi
 	return err
 }
 
-// savedValues returns those of the sealed objects that a backup has, with its values.
+// savedValues returns the sealed objects whose values are known: from their seals, or else from a backup, which may be
+// older. saved may be nil.
 func savedValues(client *etcdClient, saved *fsm.State, sealed []*mvccpb.KeyValue) (found []*mvccpb.KeyValue) {
 	for _, kv := range sealed {
+		if original := etcd.Original(kv); original != nil {
+			found = append(found, original)
+			continue
+		}
+		if saved == nil {
+			continue
+		}
 		key, _ := client.main.Parse(kv.Key, []string{"leasecandidates", "leases"})
 		if o := saved.Get(key); o != nil {
 			_, value, _ := client.keys.Encode(o)
-			found = append(found, &mvccpb.KeyValue{Key: kv.Key, Value: value, ModRevision: int64(o.Revision), CreateRevision: int64(o.Created)})
+			found = append(found, &mvccpb.KeyValue{Key: kv.Key, Value: value, ModRevision: kv.ModRevision, CreateRevision: kv.CreateRevision})
 		}
 	}
 	return found
@@ -205,24 +216,31 @@ func savedValues(client *etcdClient, saved *fsm.State, sealed []*mvccpb.KeyValue
 func unsealCommand() *cobra.Command {
 	var flags etcdFlags
 	command := &cobra.Command{
-		Use:   "unseal FILE [--endpoints URL,...]",
-		Short: "Undo \"move seal\": make the old Leases in etcd readable again",
-		Long: `Undo "leasehold move seal": for each Lease that is still sealed in the main
-etcd, restore the value from FILE. Leasehold does not need to be running.
+		Use:   "unseal [FILE] [--endpoints URL,...]",
+		Short: "Make the old Leases in etcd readable again",
+		Long: `Restore the value of each Lease that is still sealed in the main etcd. Leasehold
+does not need to be running.
+
+A seal contains the value that it replaced. Only seals from releases up to
+v0.7.0 need FILE, which "leasehold move seal" saved.
 
 The restored values date from the cutover. For newer values, use "leasehold move
 back", or copy a Leasehold backup to etcd with "leasehold snapshot to-etcd".` + staticpod.Help,
 		Example: `  # Restore the sealed Leases
-  leasehold move unseal leases.sealed \
+  leasehold move unseal \
 ` + etcdFlagsExample,
-		Args: cobra.ExactArgs(1),
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			manifest, saved, err := backupfile.Read(cmd, args[0])
-			if err != nil {
-				return err
-			}
-			if manifest.Node != backupfile.SealNode {
-				return fmt.Errorf("%s was not saved by `leasehold move seal`: to write a regular backup to etcd, use `leasehold snapshot to-etcd`", args[0])
+			var saved *fsm.State
+			if len(args) > 0 {
+				manifest, state, err := backupfile.Read(cmd, args[0])
+				if err != nil {
+					return err
+				}
+				if manifest.Node != backupfile.SealNode {
+					return fmt.Errorf("%s was not saved by `leasehold move seal`: to write a regular backup to etcd, use `leasehold snapshot to-etcd`", args[0])
+				}
+				saved = state
 			}
 			client, err := openEtcd(&flags, cmd.ErrOrStderr())
 			if err != nil {
@@ -257,7 +275,7 @@ func unseal(cmd *cobra.Command, client *etcdClient, saved *fsm.State) error {
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "unsealed %d objects\n", len(values))
 	if lacking := len(sealed) - len(values); lacking > 0 {
-		return fmt.Errorf("%d objects are still sealed, because they are not in this file. Run the command again with the file that `leasehold move seal` saved them to, or delete the objects from etcd", lacking)
+		return fmt.Errorf("%d objects are still sealed, because an earlier release saved their values only to a file. Run the command again with the file that `leasehold move seal` saved them to, or delete the objects from etcd", lacking)
 	}
 	return nil
 }

@@ -36,7 +36,6 @@ func TestGain(t *testing.T) {
 	kube.stop()
 	kube.start(t, p.flags(t, toLeasehold))
 	p.leasehold.move(t, "cut")
-	p.seal(t)
 	after := p.measure(t, kubelets)
 
 	fmt.Printf("\n| %d nodes, %d elections | Leases in the main etcd | Leases in Leasehold |\n|---|---:|---:|\n", kubelets, gainElections)

@@ -2,7 +2,6 @@ package kubernetes
 
 import (
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -38,8 +37,6 @@ func moveThereAndBack(t *testing.T, r release, etcd string) {
 	c.awaitInformers(t)
 	c.requireSameLeases(t, c.leasehold.client(t, 1))
 	c.step(t, "cut")
-	c.seal(t)
-	c.step(t, "seal")
 
 	c.roll(t, withoutCache)
 	assert.Contains(t, c.leasehold.move(t, "back", "--settle", c.listTime.String()), "Lease requests were paused for")
@@ -154,12 +151,4 @@ func (c *busyCluster) requireSameLeases(t *testing.T, server kubernetes.Interfac
 		want := list(t, c.counters.leases, metav1.ListOptions{}).Items
 		require.Equal(t, want, list(t, server.CoordinationV1().Leases(want[0].Namespace), metav1.ListOptions{}).Items)
 	})
-}
-
-// seal returns the file that unseal needs.
-func (p *controlPlane) seal(t *testing.T) string {
-	t.Helper()
-	file := filepath.Join(t.TempDir(), "sealed")
-	p.leasehold.move(t, append([]string{"seal", file}, p.etcd.clientFlags("--")...)...)
-	return file
 }

@@ -68,7 +68,6 @@ func TestASealedEtcdNamesLeaseholdAndRecoversWithEtcdctl(t *testing.T) {
 		kube.stop()
 		kube.start(t, p.flags(t, toLeasehold))
 		l.move(t, "cut")
-		p.seal(t)
 		kube.stop()
 		l.stop()
 

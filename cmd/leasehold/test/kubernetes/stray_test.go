@@ -27,12 +27,14 @@ func TestAnAPIServerWithoutItsFlagRaisesTheAlarmAndWinsNoSealedElection(t *testi
 		l.move(t, "status")
 		require.Zero(t, l.metric(t, "leasehold_move_alarm"))
 
+		unseal := append([]string{"move", "unseal"}, p.etcd.clientFlags("--")...)
+		run(t, "leasehold", unseal...)
 		stray.start(t, p.flags(t, toEtcd))
 		strays.enter(stray.config, "election", "stray")
 		l.awaitAlarm(t)
-		strays.awaitElected(t, 1) // a second leader: the harm that seal prevents
+		strays.awaitElected(t, 1) // a second leader: the harm that the seal prevents
 
-		sealed := p.seal(t)
+		l.move(t, "cut")
 		require.Eventually(t, func() bool { _, deposed := strays.results(); return len(deposed) == 1 }, patience, poll, "the second leader stays")
 		stray.stop()
 		stray.launch(t, p.flags(t, toEtcd)) // whether it becomes ready depends on its version
@@ -47,14 +49,14 @@ func TestAnAPIServerWithoutItsFlagRaisesTheAlarmAndWinsNoSealedElection(t *testi
 			t.Log(err)
 		}
 		elected, _ := strays.results()
-		assert.Len(t, elected, 1, "the stray's only win was before seal")
+		assert.Len(t, elected, 1, "the stray's only win was without the seal")
 		_, deposed := rightful.results()
 		assert.Empty(t, deposed)
 
 		rightful.stop()
 		right.stop()
 		l.stop()
-		t.Log(run(t, "leasehold", append([]string{"move", "unseal", sealed}, p.etcd.clientFlags("--")...)...))
+		t.Log(run(t, "leasehold", unseal...))
 		stray.awaitPath(t, "/readyz")
 		strays.awaitElected(t, 2)
 		assert.Contains(t, names(list(t, leases, metav1.ListOptions{})), "election")

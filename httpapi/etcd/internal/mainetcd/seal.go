@@ -21,16 +21,20 @@ const (
 	sealVersion   = "leasehold/sealed"
 )
 
-// sealOf returns the value that seals a key: an envelope whose kind is a message. kube-apiserver quotes an unknown kind in its error.
-func (c *Client) sealOf(key string) string {
+// sealOf returns the value that seals an object: an envelope whose kind is a message, around the object's value.
+// kube-apiserver quotes an unknown kind in its error, and does not look at the content.
+func (c *Client) sealOf(kv *mvccpb.KeyValue) []byte {
 	prefix := c.Prefix(Leases)
-	if !strings.HasPrefix(key, prefix) {
+	if !strings.HasPrefix(string(kv.Key), prefix) {
 		prefix = c.Prefix(Candidates)
 	}
-	envelope, _ := (&runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: sealVersion, // it has no value that could fail
-		Kind: "This object moved to Leasehold. Restore kube-apiserver's --etcd-servers-overrides or, if Leasehold is lost, run: etcdctl del --prefix " + prefix,
-	}}).Marshal()
-	return envelopeMagic + string(envelope)
+	message := "This object moved to Leasehold. Restore kube-apiserver's --etcd-servers-overrides or, if Leasehold is lost, run: etcdctl del --prefix " + prefix
+	envelope := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: sealVersion, Kind: message}}
+	if !IsSealed(kv) {
+		envelope.Raw = kv.Value
+	}
+	encoded, _ := envelope.Marshal() // it has no value that could fail
+	return append([]byte(envelopeMagic), encoded...)
 }
 
 // IsIdentity reports whether a Lease is the one that a kube-apiserver renews for itself, every 10 s.
@@ -40,16 +44,36 @@ func IsIdentity(key fsm.Key) bool {
 
 // IsSealed reports whether Seal wrote a value.
 func IsSealed(kv *mvccpb.KeyValue) bool {
-	var envelope runtime.Unknown
-	if encoded, ok := bytes.CutPrefix(kv.Value, []byte(envelopeMagic)); ok {
-		return envelope.Unmarshal(encoded) == nil && envelope.APIVersion == sealVersion
-	}
-	return string(kv.Value) == formerSeal
+	_, sealed := openSeal(kv)
+	return sealed || string(kv.Value) == formerSeal
 }
 
-// OutdatedSeals returns those of the sealed objects whose value lacks the present message.
+// Original returns a sealed object with the value that its seal contains. It returns nil for any other object, and for
+// the seals of versions up to v0.7.0, which contain none.
+func Original(kv *mvccpb.KeyValue) *mvccpb.KeyValue {
+	value, _ := openSeal(kv)
+	if len(value) == 0 {
+		return nil
+	}
+	return &mvccpb.KeyValue{Key: kv.Key, Value: value, ModRevision: kv.ModRevision, CreateRevision: kv.CreateRevision}
+}
+
+func openSeal(kv *mvccpb.KeyValue) (content []byte, sealed bool) {
+	encoded, ok := bytes.CutPrefix(kv.Value, []byte(envelopeMagic))
+	if !ok {
+		return nil, false
+	}
+	var envelope runtime.Unknown
+	err := envelope.Unmarshal(encoded)
+	if err != nil || envelope.APIVersion != sealVersion {
+		return nil, false
+	}
+	return envelope.Raw, true
+}
+
+// OutdatedSeals returns those of the sealed objects whose value lacks the message.
 func (c *Client) OutdatedSeals(sealed []*mvccpb.KeyValue) []*mvccpb.KeyValue {
-	return slices.DeleteFunc(slices.Clone(sealed), func(kv *mvccpb.KeyValue) bool { return string(kv.Value) == c.sealOf(string(kv.Key)) })
+	return slices.DeleteFunc(slices.Clone(sealed), func(kv *mvccpb.KeyValue) bool { return string(kv.Value) != formerSeal })
 }
 
 // Survey returns the objects at a revision that Seal would overwrite, and those that it has. It leaves out the identity Leases: as long
@@ -73,7 +97,7 @@ func (c *Client) Survey(ctx context.Context, candidates bool, revision int64) (r
 func (c *Client) Seal(ctx context.Context, claim Claim, objects []*mvccpb.KeyValue, done func(int) error) error {
 	var ops []*pb.RequestOp
 	for _, kv := range objects {
-		ops = append(ops, Put(string(kv.Key), []byte(c.sealOf(string(kv.Key)))))
+		ops = append(ops, Put(string(kv.Key), c.sealOf(kv)))
 	}
 	if err := c.Write(ctx, claim, ops, done); err != nil {
 		return err
@@ -82,15 +106,14 @@ func (c *Client) Seal(ctx context.Context, claim Claim, objects []*mvccpb.KeyVal
 	return err
 }
 
-// Unseal gives objects their values back where they are still sealed, whatever the gate says. done is as for Write.
+// Unseal gives objects their values back, whatever the gate says. Each has the ModRevision of its seal, and is skipped
+// if it was written since. done is as for Write.
 func (c *Client) Unseal(ctx context.Context, objects []*mvccpb.KeyValue, done func(int) error) error {
 	ops := []*pb.RequestOp{Delete(c.sealedKey())}
 	for _, kv := range objects {
-		key := string(kv.Key)
-		restoreIf := func(seal string, otherwise ...*pb.RequestOp) *pb.RequestOp {
-			return nested(&pb.TxnRequest{Compare: []*pb.Compare{hasValue(key, seal)}, Success: []*pb.RequestOp{Put(key, kv.Value)}, Failure: otherwise})
-		}
-		ops = append(ops, restoreIf(c.sealOf(key), restoreIf(formerSeal)))
+		unchanged := &pb.Compare{Key: kv.Key, Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: kv.ModRevision}}
+		restore := Put(string(kv.Key), kv.Value)
+		ops = append(ops, nested(&pb.TxnRequest{Compare: []*pb.Compare{unchanged}, Success: []*pb.RequestOp{restore}}))
 	}
 	return inBatches(ops, func(n int) error { return done(n - 1) }, func(batch []*pb.RequestOp) error {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)

@@ -20,6 +20,9 @@ type Request struct {
 	Candidates bool     `json:"leaseCandidates,omitempty"` // start, back: LeaseCandidates move too
 	Gone       []string `json:"gone,omitempty"`            // cut: hosts or identity Leases of kube-apiservers that will not return
 	Force      bool     `json:"force,omitempty"`           // cut, back: pass over members that cannot relay; start: do not check the source
+	// Seal makes a cut also seal etcd's old objects. Programs up to v0.7.0 do not set it: their `move seal` must find
+	// the objects readable to save them.
+	Seal bool `json:"seal,omitempty"`
 	// WaitedSeconds is the time since the command's first round. The command does not wait for an obstacle that has recurred since.
 	WaitedSeconds float64 `json:"waitedSeconds,omitempty"`
 }
@@ -56,7 +59,8 @@ type round struct {
 	pause time.Duration
 }
 
-// Do does one round of a command, on any node. After a Refusal nothing has changed. After any other error the round can be repeated.
+// Do does one round of a command, on any node. After a Refusal nothing has changed, except that some objects may be sealed.
+// After any other error the round can be repeated.
 func (v *Mover) Do(ctx context.Context, request Request) (Status, error) {
 	commands := map[string]func(*round, context.Context) error{"start": (*round).start, "cut": (*round).cut, "back": (*round).back, "finish": (*round).finish}
 	command := commands[request.Command]
@@ -81,6 +85,9 @@ func (v *Mover) Do(ctx context.Context, request Request) (Status, error) {
 	described := v.describe(s)
 	r := &round{Mover: v, survey: s, Request: request}
 	err = command(r, ctx)
+	if request.Seal && err == nil {
+		described = v.describe(s) // with the seal
+	}
 	described.PauseSeconds = r.pause.Seconds()
 	if _, refused := errors.AsType[Refusal](err); refused && request.Command == "back" {
 		v.tell(ctx, wishStay)

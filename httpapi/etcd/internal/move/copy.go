@@ -182,7 +182,7 @@ func (v *Mover) copyOf(key fsm.Key, kv *mvccpb.KeyValue, record *fsm.Move) *fsm.
 func (v *Mover) decode(kv *mvccpb.KeyValue) (*fsm.Object, error) {
 	switch {
 	case mainetcd.IsSealed(kv):
-		return nil, errors.New("the value was overwritten by `leasehold move seal` in an earlier migration. To restore the value, run `leasehold move unseal` or `leasehold snapshot to-etcd`")
+		return nil, errors.New("the value was sealed in an earlier migration. To restore the value, run `leasehold move unseal` or `leasehold snapshot to-etcd`")
 	case len(kv.Value) > mainetcd.MaxValue:
 		return nil, fmt.Errorf("the value has %d bytes, and the limit is %d", len(kv.Value), mainetcd.MaxValue)
 	}
@@ -208,6 +208,9 @@ func (v *Mover) checkSkipped(ctx context.Context) (stale bool) {
 			return false // the next look tries again
 		}
 		for _, kv := range read.Kvs {
+			if original := mainetcd.Original(kv); original != nil && v.Node.State().Move().Phase == fsm.Own {
+				kv = original // the seal does not make up for the missing copy
+			}
 			if _, err := v.decode(kv); err != nil && (!mainetcd.IsSealed(kv) || v.Node.State().Move().Phase != fsm.Own) {
 				alarm = fmt.Sprintf("%.300q in the main etcd was not copied to Leasehold: %v. Rewrite or delete that key in the main etcd", key, err)
 			}

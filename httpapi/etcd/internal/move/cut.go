@@ -16,7 +16,7 @@ const (
 	renewal = 10 * time.Second
 )
 
-// cut closes the gate. Whoever leads does the rest.
+// cut closes the gate, waits until whoever leads has taken over, and seals.
 func (r *round) cut(ctx context.Context) error {
 	switch gate := r.gate.Gate; {
 	case r.Phase == fsm.Own && gate == "" && r.leader != nil && r.leader.Alarms[directAlarm] != "":
@@ -25,6 +25,8 @@ func (r *round) cut(ctx context.Context) error {
 		return cmp.Or(r.Etcd.Turn(ctx, "", r.closed()), wait("created the migration gate (a marker key in the main etcd)"))
 	case r.misfit(r.place, gate) != "":
 		return Refusal(r.misfit(r.place, gate))
+	case r.Phase == fsm.Own && !Unstarted(r.state) && r.Seal:
+		return r.seal(ctx)
 	case r.Phase == fsm.Own && !Unstarted(r.state):
 		return nil
 	case r.Phase == fsm.Leaving:

@@ -46,7 +46,7 @@ var (
 	errStray = errors.New("another client changed Leases in the main etcd during the rollback")
 )
 
-// isLasting reports whether another attempt at the rollback would fail too.
+// isLasting reports whether another attempt at the rollback or the seal would fail too.
 func isLasting(err error) bool {
 	switch status.Code(err) {
 	case codes.InvalidArgument, codes.PermissionDenied: // such as a value above etcd's limit

@@ -204,7 +204,7 @@ func (s *survey) next(status *Status) string {
 	case status.Sealed || s.Base == 0:
 		return "nothing; the Leases are already in Leasehold. To roll back, restart the kube-apiservers one at a time with " + cacheFlag(s.Candidates) + ", then run `leasehold move back`"
 	}
-	return "run `leasehold move seal FILE`. It backs up the main etcd's old Leases to FILE, then overwrites them in etcd so that kube-apiserver cannot read them. It takes etcdctl's connection flags and ETCDCTL_* variables"
+	return "run `leasehold move cut` again, to seal the old Leases that are still readable in the main etcd"
 }
 
 func (s *survey) nextInRelay(status *Status) string {

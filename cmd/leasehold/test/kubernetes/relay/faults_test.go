@@ -106,6 +106,7 @@ func TestAMoveEndsUnaidedAfterAFaultInEachState(t *testing.T) {
 				w.Heal()
 				w.awaitWrites(c)
 				assert.Equal(t, want, w.record().Phase)
+				assert.Equal(t, want == fsm.Own, strings.Contains(w.stored(leases)["default/idle"], sealMessage))
 			})
 		}
 	}
@@ -128,9 +129,10 @@ func TestAValueThatCannotBeStoredRaisesAnAlarmAndDoesNotHangTheCut(t *testing.T)
 		return send()
 	})
 	w.must("cut")
+	assert.Contains(t, w.stored(key)[""], sealMessage)
 	assert.Error(t, w.awaitStatus("was not copied"))
 	w.delete(key)
-	assert.NoError(t, w.awaitStatus("next: run `leasehold move seal FILE`"))
+	assert.NoError(t, w.awaitStatus("next: nothing; the Leases are already in Leasehold"))
 }
 
 func TestACopyThatOutlastsACompactionBeginsAgain(t *testing.T) {
@@ -256,7 +258,7 @@ func TestAGateThatDoesNotFitStopsTheRelayUntilAnOperatorActs(t *testing.T) {
 	w.refused("etcdctl del "+gateKey, "back")
 	w.delete(gateKey)
 	w.must("cut")
-	assert.NoError(t, w.awaitStatus("next: run `leasehold move seal FILE`"))
+	assert.NoError(t, w.awaitStatus("next: nothing; the Leases are already in Leasehold"))
 }
 
 func TestACallOfUnknownOutcomeIsNotRepeated(t *testing.T) {

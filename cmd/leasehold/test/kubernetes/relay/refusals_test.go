@@ -117,7 +117,7 @@ func TestBackRefusesAWatchCacheAndADirectWriter(t *testing.T) {
 	assert.Error(t, w.awaitStatus(`ALARM: a kube-apiserver on "stray" writes Leases to the main etcd`))
 	w.refused("two clients can hold one Lease", "back")
 	stop()
-	require.NoError(t, w.awaitStatus("next: run `leasehold move seal FILE`"))
+	require.NoError(t, w.awaitStatus("next: nothing; the Leases are already in Leasehold"))
 	w.must("back")
 	assert.NotContains(t, w.stored(leases), "kube-system/apiserver-stray")
 }

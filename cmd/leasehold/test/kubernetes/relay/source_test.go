@@ -2,7 +2,6 @@ package relay
 
 import (
 	"context"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -46,7 +45,6 @@ func TestLeasesMoveFromAShardAndBackToIt(t *testing.T) {
 	stop()
 	w.apiServer("one", w.via)
 	w.must("cut")
-	w.must("seal", filepath.Join(t.TempDir(), "sealed"))
 	w.writeLease("default/job", "second")
 	w.must("back")
 	assert.Equal(t, leaseValue("default/job", "second"), w.stored(leases)["default/job"])

@@ -1,10 +1,12 @@
 package relay
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -57,8 +59,9 @@ type options struct {
 	seed         *fsm.State
 	quota        int64
 	shortRound   time.Duration
-	otherPrefix  int // the number of a node with another --etcd-prefix
-	unconfigured int // the number of a node without the main etcd
+	otherPrefix  int  // the number of a node with another --etcd-prefix
+	unconfigured int  // the number of a node without the main etcd
+	serial       bool // the test sets environment variables
 }
 
 // world is a main etcd and three nodes of Leasehold.
@@ -75,6 +78,7 @@ type world struct {
 	kubeconfig  string
 	hook        atomic.Pointer[hook]
 	blind       atomic.Int32 // the number of a node that cannot reach the main etcd
+	released    atomic.Bool  // the nodes reject a request with the field seal, as v0.7.0 does
 }
 
 // hook stands between the nodes and the main etcd. It sends a request by calling send.
@@ -89,7 +93,9 @@ type node struct {
 }
 
 func newWorld(t *testing.T, o options) *world {
-	t.Parallel()
+	if !o.serial {
+		t.Parallel()
+	}
 	w := &world{t: t, options: o, etcd: startEtcd(t, max(1, o.etcdMembers), o.etcdMaxBytes)}
 	w.direct = dial(t, w.etcd.urls)
 	w.put("/registry/namespaces/default", "a namespace")
@@ -189,6 +195,10 @@ func (w *world) restart(number int) {
 // serveAPI starts a balancer before the nodes' API ports.
 func (w *world) serveAPI() {
 	w.api = httptest.NewTLSServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		if w.released.Load() {
+			body, _ := io.ReadAll(r.Body)
+			r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(`"seal":`), []byte(`"none":`))))
+		}
 		for i := range w.nodes {
 			if n := w.nodes[i].Load(); n != nil && n.Ready() == nil && int(w.blind.Load()) != i+1 {
 				n.api.ServeHTTP(out, r)
