@@ -54,7 +54,7 @@ func TestASaveRefusesAFileOfAnotherKindBeforeAnyWork(t *testing.T) {
 }
 
 func TestFromEtcdReplacesAnEtcdSnapshotOnlyByForce(t *testing.T) {
-	startEtcd(t)
+	startEtcd(t).createLease("a")
 	file := fileWith(t, "etcd.db", etcdSnapshot(t))
 	_, err := program.Run(t, "snapshot", "from-etcd", file)
 	require.ErrorContains(t, err, "not an input: this command reads the running etcd at --endpoints")
@@ -63,7 +63,7 @@ func TestFromEtcdReplacesAnEtcdSnapshotOnlyByForce(t *testing.T) {
 }
 
 func TestASaveReplacesBackupsAndWhatAnInterruptedSaveLeft(t *testing.T) {
-	startEtcd(t)
+	startEtcd(t).createLease("a")
 	former := contentOf(t, released+"/v0.2.0-dev.20fcdfd/backup")
 	for content, unfinished := range map[string]string{"": former[:30], former: "", former[:30]: "\x00\x00"} {
 		file := fileWith(t, "backup", content)
@@ -77,7 +77,7 @@ func TestASaveContinuesAnInheritedDescriptor(t *testing.T) {
 	if _, err := os.Stat("/proc/self/fd"); err != nil {
 		t.Skip("needs /proc")
 	}
-	startEtcd(t)
+	startEtcd(t).createLease("a")
 	file, err := os.OpenFile(fileWith(t, "out", "before\n"), os.O_WRONLY|os.O_APPEND, 0)
 	require.NoError(t, err)
 	defer file.Close()

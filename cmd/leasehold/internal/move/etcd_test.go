@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"path/filepath"
@@ -75,7 +76,7 @@ func startEtcd(t *testing.T) testEtcd {
 	flags.register(pflag.NewFlagSet("", pflag.ContinueOnError))
 	flags.etcdctl.VisitAll(func(flag *pflag.Flag) { t.Setenv(etcdctlVariable(flag), "") })
 	t.Setenv("ETCDCTL_ENDPOINTS", listener.Addr().String())
-	client, err := openEtcd(&flags, t.Output())
+	client, err := openEtcd(&flags)
 	require.NoError(t, err)
 	t.Cleanup(func() { client.Close() })
 	return testEtcd{client, t, node}
@@ -115,14 +116,27 @@ func TestFromEtcdKeepsVersionsAndRaisesTheRevision(t *testing.T) {
 	require.Equal(t, 1, state.Len())
 	assert.Equal(t, revision, state.Get(fsm.Key{Resource: "leases", Namespace: "ns", Name: "a"}).Revision)
 	assert.Equal(t, revision+1+1e9, state.Revision())
-	assert.Contains(t, program.Messages(t, "snapshot", "from-etcd", "-", "--etcd-prefix", "/other"), "no keys under /other/")
+}
+
+func TestFromEtcdKeepsTheFormerBackupIfItFindsNoLeases(t *testing.T) {
+	e, file := startEtcd(t), filepath.Join(t.TempDir(), "backup")
+	e.createLease("a")
+	e.create("/other/leasecandidates/ns/c", storedValue(t, "v1beta1", "LeaseCandidate", "c"))
+	program.MustRun(t, "snapshot", "from-etcd", file)
+	former := contentOf(t, file)
+	for _, prefix := range []string{"/other", "/unused"} {
+		_, err := program.Run(t, "snapshot", "from-etcd", file, "--etcd-prefix", prefix, "--force")
+		assert.ErrorContains(t, err, "has no Leases under "+prefix+"/leases/")
+		assert.Equal(t, former, contentOf(t, file))
+	}
 }
 
 func TestPathsAndPrefixesArePrintedEscaped(t *testing.T) {
-	startEtcd(t)
+	startEtcd(t).createLease("a")
 	file := filepath.Join(t.TempDir(), "a\u009b\n")
-	assert.Contains(t, program.MustRun(t, "snapshot", "from-etcd", file), `a\u009b\n: 0 objects`)
-	assert.Contains(t, program.Messages(t, "snapshot", "from-etcd", file, "--etcd-prefix", "/p\u009b"), `/p\u009b/leases/`)
+	assert.Contains(t, program.MustRun(t, "snapshot", "from-etcd", file), `a\u009b\n: 1 objects`)
+	_, err := program.Run(t, "snapshot", "from-etcd", file, "--etcd-prefix", "/p\u009b")
+	assert.ErrorContains(t, err, `/p\u009b/leases/`)
 	said := program.MustRun(t, "snapshot", "restore", file, "--data-dir", file+"d", "--id", "n1", "--initial-cluster", "n1=h1:7543")
 	assert.Contains(t, said, `a\u009b\nd`)
 	assert.NotContains(t, said, "\u009b")
@@ -189,9 +203,13 @@ func TestToEtcdLeavesNamespacesAndEventsOut(t *testing.T) {
 
 func TestToEtcdDoesNotPruneByABackupWithoutLeases(t *testing.T) {
 	e, file := startEtcd(t), filepath.Join(t.TempDir(), "backup")
-	program.MustRun(t, "snapshot", "from-etcd", file)
+	_, err := backup.Save(file, func(w io.Writer) error {
+		_, err := backup.WriteAt(w, fsm.New(fsm.Options{}).State(), 1000, backup.Manifest{Node: "n1"})
+		return err
+	})
+	require.NoError(t, err)
 	e.createLease("a")
-	_, err := program.Run(t, "snapshot", "to-etcd", file, "--prune")
+	_, err = program.Run(t, "snapshot", "to-etcd", file, "--prune")
 	assert.ErrorContains(t, err, "the backup has no Lease")
 	assert.Len(t, e.values(), 1)
 	program.MustRun(t, "snapshot", "to-etcd", file, "--prune", "--force")
@@ -202,8 +220,12 @@ func TestToEtcdRefusesAPrefixThatNobodyUses(t *testing.T) {
 	from, file := startEtcd(t), filepath.Join(t.TempDir(), "backup")
 	from.createLease("a")
 	program.MustRun(t, "snapshot", "from-etcd", file)
-	startEtcd(t)
-	assert.Contains(t, program.Messages(t, "snapshot", "to-etcd", file), "this etcd is empty")
+	empty := startEtcd(t)
+	_, err := program.Run(t, "snapshot", "to-etcd", file)
+	assert.ErrorContains(t, err, "this etcd is empty")
+	assert.Empty(t, empty.values())
+	program.MustRun(t, "snapshot", "to-etcd", file, "--force")
+	assert.Len(t, empty.values(), 1)
 
 	to := startEtcd(t)
 	to.create("/tenant/one/namespaces/default", []byte("namespace"))
@@ -221,6 +243,7 @@ func TestToEtcdRefusesAPrefixThatNobodyUses(t *testing.T) {
 func TestToEtcdLeavesLeaseCandidatesThatDidNotMove(t *testing.T) {
 	const candidates = "/registry/leasecandidates/ns/"
 	e, file := startEtcd(t), filepath.Join(t.TempDir(), "backup")
+	e.createLease("a")
 	e.create(candidates+"gone", storedValue(t, "v1beta1", "LeaseCandidate", "gone"))
 	gone := e.node.State().Revision()
 	program.MustRun(t, "snapshot", "from-etcd", file)

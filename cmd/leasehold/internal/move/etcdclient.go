@@ -24,7 +24,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/cmd/internal/certfile"
-	"github.com/leasehold/leasehold/cmd/internal/printable"
 	"github.com/leasehold/leasehold/cmd/internal/staticpod"
 	"github.com/leasehold/leasehold/httpapi/etcd"
 )
@@ -48,13 +47,14 @@ type etcdClient struct {
 	timeout   time.Duration
 }
 
-func openEtcd(f *etcdFlags, warnings io.Writer) (*etcdClient, error) {
+func openEtcd(f *etcdFlags) (*etcdClient, error) {
 	if err := f.readEnvironment(); err != nil {
 		return nil, err
 	}
 	pod, problem := staticpod.Find()
-	if problem != nil && (!f.hasEndpoints() || f.cacert+f.cert+f.key == "" || !f.all.Changed("etcd-prefix")) {
-		fmt.Fprintf(warnings, "leasehold: warning: %s\nThe etcd connection settings could not be read from Leasehold's static Pod. Check --endpoints, --cacert, --cert, --key and --etcd-prefix.\n", printable.Line(problem.Error()))
+	if problem != nil && (!f.hasEndpoints() || !f.all.Changed("etcd-prefix")) { // a default could be another cluster's
+		return nil, fmt.Errorf("%w\nThe etcd connection settings could not be read from Leasehold's static Pod. "+
+			"Pass --endpoints and --etcd-prefix, and for TLS also --cacert, --cert and --key", problem)
 	}
 	f.usePod(pod)
 	if err := f.validate(); err != nil {

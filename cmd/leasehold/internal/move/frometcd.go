@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -47,7 +46,7 @@ etcd's, so that informers relist the Leases after the migration.` +
 			if err := target.Check(); err != nil {
 				return explainFromEtcd(err, target.File)
 			}
-			client, err := openEtcd(&flags, cmd.ErrOrStderr())
+			client, err := openEtcd(&flags)
 			if err != nil {
 				return err
 			}
@@ -74,6 +73,11 @@ func saveFromEtcd(cmd *cobra.Command, client *etcdClient, target *backupfile.Tar
 	if err != nil {
 		return fmt.Errorf("nothing was saved: %w", err)
 	}
+	if state.Count("leases", "", "") == 0 { // every Kubernetes cluster has some
+		return fmt.Errorf("nothing was saved: etcd at %s has no Leases under %s. Check --endpoints and --etcd-prefix, "+
+			"and whether kube-apiserver's --etcd-servers-overrides stores them elsewhere",
+			printable.Line(client.endpoints), printable.Line(client.prefix+"leases/"))
+	}
 	manifest, tell, err := target.Save(cmd, func(w io.Writer) error {
 		_, err := backup.WriteAt(w, state, revision+admin.RevisionBump, backup.Manifest{Version: version.Number, Saved: time.Now(), Node: "etcd"})
 		return err
@@ -82,10 +86,6 @@ func saveFromEtcd(cmd *cobra.Command, client *etcdClient, target *backupfile.Tar
 		return err
 	}
 	fmt.Fprintf(tell, "saved %s: %d objects at revision %d (etcd itself was at revision %d)\n", target.Name(), manifest.Objects, manifest.Revision, revision)
-	if manifest.Objects == 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: this etcd has no keys under %s: check --endpoints and --etcd-prefix\n",
-			printable.Line(strings.Join(client.keys.Prefixes(), " or ")))
-	}
 	return nil
 }
 

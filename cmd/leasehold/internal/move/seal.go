@@ -78,7 +78,7 @@ func (s *sealing) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	client, err := openEtcd(&s.etcd, cmd.ErrOrStderr())
+	client, err := openEtcd(&s.etcd)
 	if err != nil {
 		return err
 	}
@@ -242,7 +242,7 @@ back", or copy a Leasehold backup to etcd with "leasehold snapshot to-etcd".` + 
 				}
 				saved = state
 			}
-			client, err := openEtcd(&flags, cmd.ErrOrStderr())
+			client, err := openEtcd(&flags)
 			if err != nil {
 				return err
 			}

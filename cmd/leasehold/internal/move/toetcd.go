@@ -55,7 +55,7 @@ etcd's current revision.` + staticpod.Help,
 			if err != nil {
 				return err
 			}
-			client, err := openEtcd(&flags, cmd.ErrOrStderr())
+			client, err := openEtcd(&flags)
 			if err != nil {
 				return err
 			}
@@ -64,7 +64,7 @@ etcd's current revision.` + staticpod.Help,
 				if scope.prune && state.Count("leases", "", "")+state.Count("leasecandidates", "", "") == 0 {
 					return errors.New("nothing was changed: the backup has no Leases, so --prune would delete all Leases in etcd; if you intend that, add --force")
 				}
-				if err := checkPrefix(cmd.Context(), cmd.ErrOrStderr(), client); err != nil {
+				if err := checkPrefix(cmd.Context(), client); err != nil {
 					return fmt.Errorf("nothing was changed: %w", err)
 				}
 			}
@@ -81,9 +81,9 @@ etcd's current revision.` + staticpod.Help,
 // etcdScope says what to-etcd may change beside the Leases of the backup.
 type etcdScope struct{ prune, candidates bool }
 
-// checkPrefix returns an error if an etcd is in use, but not by a kube-apiserver with the client's prefix. An etcd for Leases alone has
+// checkPrefix returns an error unless a kube-apiserver with the client's prefix has used the etcd. An etcd for Leases alone has
 // no namespaces.
-func checkPrefix(ctx context.Context, warnings io.Writer, client *etcdClient) error {
+func checkPrefix(ctx context.Context, client *etcdClient) error {
 	for _, prefix := range append(client.keys.Prefixes(), client.prefix+"namespaces/") {
 		if key, err := client.sample(ctx, prefix); key != nil || err != nil {
 			return err
@@ -96,8 +96,7 @@ func checkPrefix(ctx context.Context, warnings io.Writer, client *etcdClient) er
 	case other != nil:
 		return fmt.Errorf("this etcd has no namespaces or Leases under %s, but has keys such as %.200q. Check --endpoints, and set --etcd-prefix to the value that kube-apiserver uses. If both are right, add --force", client.prefix, other)
 	}
-	fmt.Fprintln(warnings, "warning: this etcd is empty, so --endpoints and --etcd-prefix cannot be verified")
-	return nil
+	return errors.New("this etcd is empty, so it may not be the Kubernetes cluster's. Check --endpoints and --etcd-prefix. If both are right, add --force")
 }
 
 func copyToEtcd(ctx context.Context, out io.Writer, client *etcdClient, state *fsm.State, scope etcdScope) error {

@@ -27,7 +27,7 @@ func TestCommandsNameTheLocalFileThatTheyCannotUse(t *testing.T) {
 		"tab; ./lh status":                      "^leasehold: " + manifest + "yaml: line 29",
 		"tab; ./lh cluster members":             "^leasehold: " + manifest + "yaml: line 29",
 		"tab; ./lh snapshot save b":             "^leasehold: " + manifest + "yaml: line 29",
-		"tab; ./lh snapshot from-etcd b":        "warning: " + manifest + "yaml: line 29",
+		"tab; ./lh snapshot from-etcd b":        "^leasehold: " + manifest + "yaml: line 29.*\n.*Pass --endpoints",
 		"./lh status":                           "^leasehold: " + manifest + ".*etcd/ca.crt: no such file",
 		"./lh snapshot from-etcd b":             "^leasehold: " + manifest + ".*etcd/ca.crt: no such file",
 		"chmod 600 $pod; $nobody ./lh status":   manifest + "permission denied .*as root",
