@@ -63,6 +63,7 @@ To undo the cutover and the seal, use "leasehold move back".`,
 func sealFromHere(cmd *cobra.Command, leasehold *admin.Client) error {
 	s := sealing{leasehold: leasehold}
 	s.etcd.register(pflag.NewFlagSet("", pflag.ContinueOnError))
+	s.etcd.endpoints = nil // only $ETCDCTL_ENDPOINTS or the static Pod may name an etcd
 	err := s.run(cmd)
 	if err != nil {
 		return fmt.Errorf("the old Leases in etcd may not be sealed. The node's version cannot seal them, and neither could this command: %w\n"+

@@ -122,9 +122,10 @@ func TestCutSealsNothingBesideABackupThatMayBeOlder(t *testing.T) {
 func TestCutSealsByItselfIfTheNodeCannot(t *testing.T) {
 	w := relaying(t, options{serial: true})
 	w.released.Store(true)
-	t.Setenv("ETCDCTL_ENDPOINTS", "no port")
+	t.Setenv("ETCDCTL_ENDPOINTS", "")
 	_, err := w.move("cut")
 	require.ErrorContains(t, err, "may not be sealed")
+	require.ErrorContains(t, err, "--endpoints is required")
 	require.Equal(t, fsm.Own, w.record().Phase)
 
 	t.Setenv("ETCDCTL_ENDPOINTS", w.etcd.urls[0])
