@@ -67,9 +67,9 @@ func (s *site) losePKI() {
 	s.follow("certificates.md", "2. Trust new CAs")
 	s.checkRejected(laptop, threeHosts...)
 	assert.Contains(s.t, s.fails("leasehold pki rotate switch"), "direct", "a holder still has a certificate from the old CA")
-	s.run("leasehold kubeconfig --user checker --force --lock " + devtest.HolderLease)
+	s.run("leasehold kubeconfig --user checker -n default --force --lock " + devtest.HolderLease)
 	for name, host := range s.holders {
-		s.run(issue(name, host) + " --force")
+		s.run(issue(name, host) + " -n default --force")
 	}
 	s.copyKubeconfigs()
 	refusal, _ := s.try("leasehold pki rotate switch") // it names the idle users, and can be repeated

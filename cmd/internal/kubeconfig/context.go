@@ -58,6 +58,9 @@ func (c *Config) Context(name string) (Context, error) {
 }
 
 func (c *Config) resolve(name string) (Context, error) {
+	if err := c.conflicts[name]; err != nil {
+		return Context{}, err
+	}
 	if err := CheckFiles(&c.merged, name); err != nil {
 		return Context{}, err
 	}

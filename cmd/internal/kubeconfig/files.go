@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"reflect"
 	"slices"
 
 	"k8s.io/client-go/tools/clientcmd"
@@ -73,20 +74,48 @@ func Decode(data []byte) (*api.Config, error) {
 	return clientcmd.Load(documents[0].JSON)
 }
 
-// merge reads files as kubectl does: the first that has a name or a current context wins.
-func merge(files []string) (*api.Config, error) {
-	merged := api.NewConfig()
+// merge reads files as kubectl does: the first that has a name or a current context wins. conflicts has an error for
+// each context that would thereby get another server or user than in its own file.
+func merge(files []string) (merged *api.Config, conflicts map[string]error, err error) {
+	merged = api.NewConfig()
+	conflicts = map[string]error{}
 	for _, file := range files {
 		config, err := ReadFile(file)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
+		}
+		for name, context := range config.Contexts {
+			if merged.Contexts[name] == nil {
+				conflicts[name] = checkNotHidden(context, config, merged)
+			}
 		}
 		merged.CurrentContext = cmp.Or(merged.CurrentContext, config.CurrentContext)
 		addMissing(merged.Clusters, config.Clusters)
 		addMissing(merged.AuthInfos, config.AuthInfos)
 		addMissing(merged.Contexts, config.Contexts)
 	}
-	return merged, nil
+	return merged, conflicts, nil
+}
+
+// checkNotHidden returns an error if earlier files replace the cluster or user of a context by a different one.
+func checkNotHidden(context *api.Context, own, earlier *api.Config) error {
+	const problem = "%s has a different %s that is also named %q, so this context could reach the wrong cluster\n" +
+		"select one file with --kubeconfig, or rename the entry. For a file from v0.7.0 or earlier, run `leasehold kubeconfig --force`"
+	if first, hidden := earlier.Clusters[context.Cluster], own.Clusters[context.Cluster]; first != nil && hidden != nil {
+		same := *hidden
+		same.LocationOfOrigin = first.LocationOfOrigin
+		if !reflect.DeepEqual(*first, same) {
+			return fmt.Errorf(problem, first.LocationOfOrigin, "cluster", context.Cluster)
+		}
+	}
+	if first, hidden := earlier.AuthInfos[context.AuthInfo], own.AuthInfos[context.AuthInfo]; first != nil && hidden != nil {
+		same := *hidden
+		same.LocationOfOrigin = first.LocationOfOrigin
+		if !reflect.DeepEqual(*first, same) {
+			return fmt.Errorf(problem, first.LocationOfOrigin, "user", context.AuthInfo)
+		}
+	}
+	return nil
 }
 
 func addMissing[V any](to, from map[string]*V) {

@@ -95,7 +95,6 @@ func TestFilesOfTheEnvironmentAreMerged(t *testing.T) {
 	b := write(t, dir+"/b/config", `
 current-context: elsewhere
 contexts: [{name: here, context: {cluster: c, user: u}}]
-clusters: [{name: c, cluster: {server: "https://127.0.0.1:1"}}]
 users: [{name: u, user: {tokenFile: token}}]`)
 	t.Setenv("KUBECONFIG", strings.Join([]string{dir + "/missing", "", a, b}, ":"))
 	said, err := one(t, "")

@@ -30,6 +30,8 @@ type Config struct {
 	source string // the files, for errors
 	files  []string
 	rules  *clientcmd.ClientConfigLoadingRules
+
+	conflicts map[string]error // by context; see merge
 }
 
 // inspectable lets ignored.Warning read a Config, and exports nothing.
@@ -53,7 +55,7 @@ func Load(path string) (*Config, error) {
 	if path != "" {
 		files = []string{path}
 	}
-	merged, err := merge(files)
+	merged, conflicts, err := merge(files)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +64,14 @@ func Load(path string) (*Config, error) {
 			return nil, fmt.Errorf("%s: %w", DevFile, err)
 		}
 	}
-	return &Config{inspectable: ignored.SourceOf(merged), merged: *merged, source: strings.Join(files, ", "), files: files, rules: rules}, nil
+	return &Config{
+		inspectable: ignored.SourceOf(merged),
+		merged:      *merged,
+		source:      strings.Join(files, ", "),
+		files:       files,
+		rules:       rules,
+		conflicts:   conflicts,
+	}, nil
 }
 
 // New returns a Config that was not read from a kubeconfig file. source must be the LocationOfOrigin of its contexts.

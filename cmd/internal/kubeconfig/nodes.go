@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"k8s.io/client-go/tools/clientcmd/api"
 )
 
 // nodePrefix begins the name of each context that reaches one node past the balancer.
@@ -15,7 +17,8 @@ const nodePrefix = "node-"
 // Nodes returns the contexts named node-*, in the order of their numbers, or the current context if there are none.
 //
 // All nodes come from one file: that of the current context, or else the first that has any. Two clusters whose files are merged
-// both have a node-1, and if one has more nodes than the other, all names together would be a mixture.
+// both have a node-1, and if one has more nodes than the other, all names together would be a mixture. If the current context is
+// from a generated file, only the nodes that were generated with it count, even if another file hides all of them.
 func (c *Config) Nodes() ([]Context, error) {
 	names := c.nodeNames()
 	if len(names) == 0 {
@@ -80,9 +83,12 @@ func sameAuthorityAndPath(a, b Context) bool {
 }
 
 func (c *Config) nodeNames() []string {
+	if c.conflicts[c.merged.CurrentContext] != nil {
+		return nil // reading the current context reports it
+	}
 	byFile := make(map[string][]string)
 	for name, context := range c.merged.Contexts {
-		if strings.HasPrefix(name, nodePrefix) {
+		if IsNode(name) && !c.generatedApart(context) {
 			byFile[context.LocationOfOrigin] = append(byFile[context.LocationOfOrigin], name)
 		}
 	}
@@ -97,6 +103,22 @@ func (c *Config) nodeNames() []string {
 		}
 	}
 	return nil
+}
+
+// generatedApart reports whether a node and the current context come from different generated files, which may since
+// have been merged into one.
+func (c *Config) generatedApart(node *api.Context) bool {
+	current := c.merged.Contexts[c.merged.CurrentContext]
+	if current == nil {
+		return false
+	}
+	base, suffix := splitName(current.Cluster)
+	nodeBase, nodeSuffix := splitName(node.Cluster)
+	cluster, nodeCluster := c.merged.Clusters[current.Cluster], c.merged.Clusters[node.Cluster]
+	if base == "" || nodeBase == "" || cluster == nil || nodeCluster == nil {
+		return false
+	}
+	return suffix != nodeSuffix || cluster.LocationOfOrigin != nodeCluster.LocationOfOrigin
 }
 
 // byNumber puts node-10 behind node-2.

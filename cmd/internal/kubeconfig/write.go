@@ -4,13 +4,14 @@ import (
 	"encoding/pem"
 	"errors"
 
+	"k8s.io/client-go/tools/clientcmd/api"
 	clientcmd "k8s.io/client-go/tools/clientcmd/api/v1"
 	"sigs.k8s.io/yaml"
 )
 
 // Server is one server of a file to be written.
 type Server struct {
-	Name string // of the cluster entry and of the context
+	Name string // of the context, and with a suffix of the cluster entry
 	URL  string
 }
 
@@ -33,20 +34,25 @@ func encode(namespace string, servers []Server, ca []byte, user string, by clien
 	if block, _ := pem.Decode(ca); block == nil {
 		return nil, errors.New("the CA certificate is not in PEM format")
 	}
+	clusters := map[string]*api.Cluster{}
+	for _, server := range servers {
+		clusters[server.Name] = &api.Cluster{Server: server.URL, CertificateAuthorityData: ca}
+	}
+	suffix := suffixFor(clusters)
 	raw := clientcmd.Config{
 		APIVersion:     "v1",
 		Kind:           "Config",
 		CurrentContext: servers[0].Name,
-		AuthInfos:      []clientcmd.NamedAuthInfo{{Name: user, AuthInfo: by}},
+		AuthInfos:      []clientcmd.NamedAuthInfo{{Name: user + suffix, AuthInfo: by}},
 	}
 	for _, server := range servers {
 		raw.Clusters = append(raw.Clusters, clientcmd.NamedCluster{
-			Name:    server.Name,
+			Name:    server.Name + suffix,
 			Cluster: clientcmd.Cluster{Server: server.URL, CertificateAuthorityData: ca},
 		})
 		raw.Contexts = append(raw.Contexts, clientcmd.NamedContext{
 			Name:    server.Name,
-			Context: clientcmd.Context{Cluster: server.Name, AuthInfo: user, Namespace: namespace},
+			Context: clientcmd.Context{Cluster: server.Name + suffix, AuthInfo: user + suffix, Namespace: namespace},
 		})
 	}
 	return yaml.Marshal(raw)

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/ca"
 )
 
 func messages(t *testing.T, line string) string {
@@ -21,13 +23,7 @@ func TestEveryRefreshOfAMovedKubeconfigKeepsItsNamespaceGroupsAndProxy(t *testin
 	t.Chdir(t.TempDir())
 	run(t, "init a b c")
 	run(t, "kubeconfig --user job --lock job --group team -n prod --local-proxy")
-	for _, command := range []string{
-		"kubeconfig --user job --force", "kubeconfig --user job --lock job --force", "kubeconfig --user job --lock job --group team",
-		"pki renew --clients", "init --join d", "init --remove a", "pki rotate start --force", "pki rotate switch --force",
-	} {
-		if command == "pki renew --clients" {
-			age(t, "pki", "job.kubeconfig", 5)
-		}
+	for _, command := range []string{"kubeconfig --user job --lock job --group team --force", "pki rotate start --force", "pki rotate switch --force"} {
 		require.NoError(t, os.Remove("job.kubeconfig"))
 		require.NoError(t, os.Remove("job-proxy.tar"))
 		run(t, command)
@@ -38,13 +34,36 @@ func TestEveryRefreshOfAMovedKubeconfigKeepsItsNamespaceGroupsAndProxy(t *testin
 		assert.Equal(t, "prod", namespace, command)
 		assert.ElementsMatch(t, []string{"team", "system:leasehold:lock:prod:job"}, groups, command)
 		files, _ := unpack(t, "job-proxy.tar")
-		assert.Equal(t, nodes["node-4"] != "", strings.Contains(files["leasehold-proxy/kubeconfig"], "https://d:7443"), command)
+		assert.Contains(t, files["leasehold-proxy/kubeconfig"], "https://c:7443", command)
 	}
+	run(t, "init --join d")
+	files, _ := unpack(t, "job-proxy.tar")
+	assert.Contains(t, files["leasehold-proxy/kubeconfig"], "https://d:7443")
 }
 
-func TestRenewalFindsTheRecordOfAnotherPathAndSaysIfThereIsNone(t *testing.T) {
-	t.Chdir(t.TempDir())
-	run(t, "init a b c")
+func TestMovedKubeconfigIsRecreatedWhileANodeResponds(t *testing.T) {
+	withStandIn(t, 3, func(t *testing.T, n *standIn) {
+		run(t, "kubeconfig --user job --lock job --group team -n prod --local-proxy")
+		for _, command := range []string{"kubeconfig --user job --force", "pki renew --clients", "init --remove n3"} {
+			n.deliver()
+			if command == "pki renew --clients" {
+				age(t, "pki", "job.kubeconfig", 5)
+				n.deliver()
+			}
+			require.NoError(t, os.Remove("job.kubeconfig"))
+			run(t, command)
+			servers, namespace, groups := viewOf(t, "job")
+			nodes, _, _ := viewOf(t, "admin")
+			nodes["cluster"] = "127.0.0.1:7493"
+			assert.Equal(t, nodes, servers, command)
+			assert.Equal(t, "prod", namespace, command)
+			assert.ElementsMatch(t, []string{"team", "system:leasehold:lock:prod:job"}, groups, command)
+		}
+	})
+}
+
+func TestRenewalFindsTheRecordOfAnotherPath(t *testing.T) {
+	respondingNode(t)
 	run(t, "kubeconfig --user job --lock job -n prod --out elsewhere")
 	require.NoError(t, os.Remove("elsewhere"))
 	assert.Contains(t, messages(t, "kubeconfig --user job --lock job --force"), `the previously issued elsewhere had the namespace "prod"`)
@@ -52,9 +71,9 @@ func TestRenewalFindsTheRecordOfAnotherPathAndSaysIfThereIsNone(t *testing.T) {
 	assert.Equal(t, "prod", namespace)
 
 	run(t, "kubeconfig --user two --group system:masters -n staging --out staging")
-	run(t, "kubeconfig --user two --lock job -n prod --force --out prod")
+	run(t, "kubeconfig --user two --lock job -n prod --out prod")
 	assert.Equal(t, []string{"system:leasehold:lock:prod:job"}, certificateAt(t, "prod").Subject.Organization)
-	for _, flags := range []string{"--lock job", "-n prod"} {
+	for _, flags := range []string{"--lock prod/job", "-n prod"} {
 		_, err := program.Run(t, strings.Fields("kubeconfig --user two --force "+flags)...)
 		assert.ErrorContains(t, err, "select the file to renew with --out")
 	}
@@ -64,12 +83,6 @@ func TestRenewalFindsTheRecordOfAnotherPathAndSaysIfThereIsNone(t *testing.T) {
 	run(t, "kubeconfig --user aliases --force")
 	servers, _, _ := viewOf(t, "aliases")
 	assert.Equal(t, map[string]string{"cluster": "x", "node-1": "x", "node-2": "y"}, servers)
-
-	run(t, "pki revoke --user two")
-	assert.Regexp(t, `(?s)prod, has the namespace "prod".*gives that user access again`, messages(t, "kubeconfig --user two --lock job"))
-
-	assert.Contains(t, messages(t, "kubeconfig --user new --lock job --force"), `no previous kubeconfig for this user, so the new one uses the namespace "default"`)
-	assert.NotContains(t, messages(t, "kubeconfig --user told --lock job -n prod --force"), "no previous kubeconfig")
 
 	run(t, "pki user --user pem --group sre")
 	require.NoError(t, os.RemoveAll("pki/users"))
@@ -85,8 +98,9 @@ func TestRevokedClientGetsAccessAgainOnlyIfItsGroupsAreNamed(t *testing.T) {
 		t.Chdir(t.TempDir())
 		run(t, "init a b c")
 		run(t, "kubeconfig --user alice --group system:masters")
+		first := ca.IssuedAt("alice.kubeconfig")[0].Fingerprint()
 		age(t, "pki", "alice.kubeconfig", 5)
-		run(t, "pki revoke "+c.target)
+		run(t, "pki revoke "+c.target+" "+first)
 		if c.moved {
 			require.NoError(t, os.Remove("alice.kubeconfig"))
 		}
@@ -112,7 +126,6 @@ func TestRotationIssuesNoCertificateUnlessANodeConfirmsTheRevocations(t *testing
 	_, err := program.Run(t, "pki", "rotate", "start")
 	assert.ErrorContains(t, err, "no node could confirm that pki/revoked.txt is up to date")
 	assert.Equal(t, before, filesHere(t))
-	assert.Contains(t, messages(t, "init --join d"), "warning: no node could confirm")
 }
 
 func TestChangeOfTheMembersNamesTheClientsThatDependOnTheirNewFiles(t *testing.T) {
@@ -145,9 +158,9 @@ func TestChangeOfTheMembersKeepsTheUsersEditsOfAKubeconfig(t *testing.T) {
 	run(t, "init a b c")
 	file, err := clientcmd.LoadFromFile(adminFile)
 	require.NoError(t, err)
-	file.Clusters["cluster"].ProxyURL = "socks5://localhost:1080"
+	file.Clusters[file.Contexts["cluster"].Cluster].ProxyURL = "socks5://localhost:1080"
 	file.CurrentContext, file.Contexts["node-3"].Namespace = "node-3", "prod"
-	file.Clusters["other"], file.Contexts["other"] = &api.Cluster{Server: "https://other"}, &api.Context{Cluster: "other", AuthInfo: "admin"}
+	file.Clusters["other"], file.Contexts["other"] = &api.Cluster{Server: "https://other"}, &api.Context{Cluster: "other", AuthInfo: file.Contexts["cluster"].AuthInfo}
 	require.NoError(t, clientcmd.WriteToFile(*file, adminFile))
 	cert := certificateAt(t, adminFile)
 
@@ -155,7 +168,7 @@ func TestChangeOfTheMembersKeepsTheUsersEditsOfAKubeconfig(t *testing.T) {
 	file, err = clientcmd.LoadFromFile(adminFile)
 	require.NoError(t, err)
 	assert.Equal(t, []string{"socks5://localhost:1080", "https://other", "prod"},
-		[]string{file.Clusters["node-4"].ProxyURL, file.Clusters["other"].Server, file.Contexts[file.CurrentContext].Namespace})
+		[]string{file.Clusters[file.Contexts["node-4"].Cluster].ProxyURL, file.Clusters["other"].Server, file.Contexts[file.CurrentContext].Namespace})
 	assert.NotContains(t, file.Contexts, "node-3")
 	assert.Equal(t, cert, certificateAt(t, adminFile))
 	_, err = program.Run(t, "init", "--join", "d", "--replace", "c")
@@ -190,7 +203,7 @@ func TestOnlyAValidCertificateOfThisClusterWithItsKeyGetsASuccessor(t *testing.T
 	require.NoError(t, os.Rename("foreign.kubeconfig", "taken.kubeconfig"))
 	file, err := clientcmd.LoadFromFile(adminFile)
 	require.NoError(t, err)
-	file.AuthInfos["admin"].ClientKeyData = fileData(t, "other/ca.key")
+	file.AuthInfos[file.Contexts["cluster"].AuthInfo].ClientKeyData = fileData(t, "other/ca.key")
 	require.NoError(t, clientcmd.WriteToFile(*file, "keyless.kubeconfig"))
 	foreign, expired, keyless := fileData(t, "taken.kubeconfig"), certificateAt(t, "expired.kubeconfig"), certificateAt(t, adminFile)
 

@@ -66,7 +66,7 @@ func viewOf(t *testing.T, user string) (servers map[string]string, namespace str
 		servers[name] = strings.TrimPrefix(file.Clusters[context.Cluster].Server, "https://")
 		assert.Equal(t, namespace, context.Namespace)
 	}
-	return servers, namespace, ca.CertificatesIn(file.AuthInfos[user].ClientCertificateData)[0].Subject.Organization
+	return servers, namespace, ca.CertificatesIn(file.AuthInfos[file.Contexts["cluster"].AuthInfo].ClientCertificateData)[0].Subject.Organization
 }
 
 func TestBundleHasAHostsFilesAndNoKeyOfAnAuthority(t *testing.T) {
@@ -264,27 +264,27 @@ func TestKubeconfigOfALockHasItsRightsItsNamespaceAndAllNodes(t *testing.T) {
 	run(t, "init a b c")
 	for _, step := range []struct{ flags, namespace, groups string }{
 		{"--lock one --group team", "default", "team system:leasehold:lock:default:one"},
-		{"--force --lock two,three -n prod", "prod", "team system:leasehold:lock:prod:two system:leasehold:lock:prod:three"},
-		{"--force", "prod", "team system:leasehold:lock:prod:two system:leasehold:lock:prod:three"},
-		{"--force --lock four", "prod", "team system:leasehold:lock:prod:four"},
-		{"--force --lock dev/five", "dev", "team system:leasehold:lock:dev:five"},
-		{"--force --lock prod/six,seven", "dev", "team system:leasehold:lock:prod:six system:leasehold:lock:dev:seven"},
-		{"--force --lock prod/eight -n prod", "prod", "team system:leasehold:lock:prod:eight"},
+		{"--force --lock two,three", "default", "system:leasehold:lock:default:two system:leasehold:lock:default:three"},
+		{"--lock dev/five", "dev", "system:leasehold:lock:dev:five"},
+		{"--force --lock prod/six,seven", "dev", "system:leasehold:lock:prod:six system:leasehold:lock:dev:seven"},
+		{"--lock prod/eight -n prod", "prod", "system:leasehold:lock:prod:eight"},
+		{"--force --lock four", "prod", "system:leasehold:lock:prod:four"},
 	} {
+		if !strings.Contains(step.flags, "--force") {
+			run(t, "pki revoke --user u --force")
+			require.NoError(t, os.RemoveAll("u.kubeconfig"))
+		}
 		run(t, "kubeconfig --user u "+step.flags)
 		servers, namespace, groups := viewOf(t, "u")
 		assert.Equal(t, map[string]string{"cluster": "a:7443", "node-1": "a:7443", "node-2": "b:7443", "node-3": "c:7443"}, servers)
 		assert.Equal(t, step.namespace, namespace)
 		assert.ElementsMatch(t, strings.Fields(step.groups), groups)
 	}
-	_, err := program.Run(t, strings.Fields("kubeconfig --user u --force -n dev")...)
-	assert.ErrorContains(t, err, "also specify --lock")
-	run(t, "kubeconfig --user u --force -n prod")
 	for _, flags := range []string{"--lock=", "--lock a:b", "--lock prod/a -n dev", "--lock *", "--lock a -n a:b"} {
 		_, err := program.Run(t, strings.Fields("kubeconfig --user v "+flags)...)
 		assert.Error(t, err, flags)
 	}
-	_, err = program.Run(t, "kubeconfig", "--user", "v", "--lock", "Nightly_Backup")
+	_, err := program.Run(t, "kubeconfig", "--user", "v", "--lock", "Nightly_Backup")
 	assert.ErrorContains(t, err, `try "nightly-backup"`)
 	assert.Contains(t, program.Messages(t, "kubeconfig", "--user", "v"), "403")
 }
@@ -293,13 +293,13 @@ func TestKubeconfigGetsNoNodesOfAnotherCluster(t *testing.T) {
 	t.Chdir(t.TempDir())
 	run(t, "init a b c")
 	for server, contexts := range map[string]int{"b:7443": 4, "127.0.0.1:7493": 4, "elsewhere:7443": 1} {
-		run(t, "kubeconfig --user u --force --server https://"+server)
+		run(t, "kubeconfig --user u --lock default/job --force --server https://"+server)
 		servers, _, _ := viewOf(t, "u")
 		assert.Len(t, servers, contexts, server)
 		assert.Equal(t, server, servers["cluster"])
 	}
-	run(t, "kubeconfig --user u --force --server https://127.0.0.1:7493,https://elsewhere:7443")
-	run(t, "kubeconfig --user u --force")
+	run(t, "kubeconfig --user u --lock default/job --force --server https://127.0.0.1:7493,https://elsewhere:7443")
+	run(t, "kubeconfig --user u --lock default/job --force")
 	servers, _, _ := viewOf(t, "u")
 	assert.Equal(t, map[string]string{"cluster": "127.0.0.1:7493", "node-1": "127.0.0.1:7493", "node-2": "elsewhere:7443"}, servers)
 }
@@ -310,7 +310,7 @@ func TestNotedClusterIsReadAsEditorsSaveIt(t *testing.T) {
 	noted := string(fileData(t, "pki/cluster.yaml"))
 	for text, good := range map[string]bool{"\ufeff" + strings.ReplaceAll(noted, "\n", "\r\n"): true, "": false, noted + "nods: []": false, "nodes: [{id: n1}]": false} {
 		require.NoError(t, os.WriteFile("pki/cluster.yaml", []byte(text), 0o600))
-		_, err := program.Run(t, "kubeconfig", "--user", "u", "--force")
+		_, err := program.Run(t, "kubeconfig", "--user", "u", "--lock", "default/job", "--force")
 		assert.Equal(t, good, err == nil, "%q: %v", text, err)
 	}
 }

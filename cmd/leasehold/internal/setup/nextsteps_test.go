@@ -41,7 +41,7 @@ func TestCurrentContextLeavesAReplacedNode(t *testing.T) {
 	t.Chdir(t.TempDir())
 	run(t, "init a b c")
 	run(t, "kubeconfig --user u --server https://alias:7443,https://b:7443")
-	run(t, "kubeconfig --user u --force")
+	run(t, "kubeconfig --user u --lock job --force")
 	servers, _, _ := viewOf(t, "u")
 	assert.Equal(t, "alias:7443", servers["cluster"])
 

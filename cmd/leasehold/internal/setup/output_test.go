@@ -15,7 +15,7 @@ func TestKubeconfigNamesWhatItWouldReplace(t *testing.T) {
 	program.MustRun(t, "pki", "init", "--dir", dir)
 	out := filepath.Join(dir, "out")
 	require.NoError(t, os.WriteFile(out, []byte("LEASEHOLD BACKUP 1\n"), 0o600))
-	args := []string{"kubeconfig", "--dir", dir, "--user", "alice", "--server", "https://127.0.0.1:1", "--out", out}
+	args := []string{"kubeconfig", "--dir", dir, "--user", "alice", "-n", "prod", "--server", "https://127.0.0.1:1", "--out", out}
 	_, err := program.Run(t, args...)
 	require.ErrorContains(t, err, out+" (a Leasehold backup) already exists, so nothing was changed; use --force")
 	program.MustRun(t, append(args, "--force")...)

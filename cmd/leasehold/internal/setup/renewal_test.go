@@ -82,8 +82,8 @@ func TestARenewedUserKeepsItsGroupsUnlessOthersAreGiven(t *testing.T) {
 
 	program.MustRun(t, append(alice, "--force", "--group", "system:masters")...)
 	program.MustRun(t, "pki", "init", "--dir", dir, "--force")
-	assert.Contains(t, program.Messages(t, append(alice, "--force")...), "another CA")
-	assert.Empty(t, groups(), "only what this authority signed is believed")
+	_, err := program.Run(t, append(alice, "--force")...)
+	assert.ErrorContains(t, err, "another CA")
 }
 
 func TestARenewedKubeconfigKeepsItsServersAndGroups(t *testing.T) {
@@ -99,8 +99,8 @@ func TestARenewedKubeconfigKeepsItsServersAndGroups(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, before.Contexts, after.Contexts)
 	assert.Equal(t, before.CurrentContext, after.CurrentContext)
-	assert.Equal(t, "https://b", after.Clusters["node-2"].Server)
-	assert.NotEqual(t, before.AuthInfos["alice"], after.AuthInfos["alice"])
+	assert.Equal(t, "https://b", after.Clusters[after.Contexts["node-2"].Cluster].Server)
+	assert.NotEqual(t, before.AuthInfos, after.AuthInfos)
 
 	where, err := program.Run(t, append(alice, "--force", "--server", "https://c")...)
 	require.NoError(t, err)

@@ -50,8 +50,7 @@ func certificateAt(t *testing.T, path string) *x509.Certificate {
 }
 
 func TestRenewClientsRenewsOnlyCurrentCertificatesThatAreDue(t *testing.T) {
-	t.Chdir(t.TempDir())
-	run(t, "init a b c")
+	respondingNode(t)
 	run(t, "pki init --dir other")
 	run(t, "kubeconfig --dir other --user foreign --server https://x")
 	run(t, "pki user --user pem --group sre")
@@ -90,13 +89,12 @@ func TestRenewClientsRenewsOnlyCurrentCertificatesThatAreDue(t *testing.T) {
 }
 
 func TestAClientFileOutsideTheDirectoryIsRecreatedOnlyOnce(t *testing.T) {
-	t.Chdir(t.TempDir())
-	run(t, "init a")
+	respondingNode(t)
 	path := t.TempDir() + "/job.kubeconfig"
 	run(t, "kubeconfig --user job --lock job --out "+path)
 	age(t, "pki", path, 5)
 	require.NoError(t, os.Remove(path))
-	assert.Regexp(t, `copy \w{8}-job.kubeconfig`, program.Messages(t, "pki", "renew", "--clients"))
+	assert.Regexp(t, `copy job.kubeconfig`, program.Messages(t, "pki", "renew", "--clients"))
 	assert.Contains(t, run(t, "pki renew --clients"), "no certificate is due")
 }
 
@@ -116,7 +114,7 @@ func redate(t *testing.T, base, signer string, from, to int) {
 // siteWithNode runs init for one node. Its stand-in serves the certificate that pki has after prepare.
 func siteWithNode(t *testing.T, prepare func()) {
 	t.Chdir(t.TempDir())
-	node := httptest.NewUnstartedServer(nil)
+	node := httptest.NewUnstartedServer(&standIn{})
 	t.Cleanup(node.Close)
 	run(t, "init --no-package "+node.Listener.Addr().String())
 	prepare()
@@ -125,6 +123,9 @@ func siteWithNode(t *testing.T, prepare func()) {
 	node.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
 	node.StartTLS()
 }
+
+// respondingNode runs init for one node, whose stand-in has no revocations.
+func respondingNode(t *testing.T) { siteWithNode(t, func() {}) }
 
 func TestRenewIfDueIssuesOnceAndKeepsAPendingScript(t *testing.T) {
 	siteWithNode(t, func() { redate(t, "n1/peer", "peer-ca", -59, 31) })

@@ -17,6 +17,9 @@ a certificate by its SHA-256 fingerprint, from the audit log or "leasehold pki
 list", or by a kubeconfig or PEM file that contains it. Certificates that you
 issue afterwards are valid.
 
+A file is rejected if a copy of it may have another valid certificate, such as
+the one from before a renewal. Specify --user or the fingerprints instead.
+
 The command updates the revocation list, revoked.txt in --dir. "leasehold config
 deliver" installs the list on the nodes, without a restart. To revoke the
 certificates of a node, use "leasehold init --remove" or "leasehold init

@@ -110,7 +110,7 @@ func TestIntermediatesOfOneRootStayApart(t *testing.T) {
 		program.MustRun(t, "kubeconfig", "--dir", c.dir, "--user", "ann", "--server", "https://host1", "--out", c.path("config"))
 		config, err := clientcmd.LoadFromFile(c.path("config"))
 		require.NoError(t, err)
-		assert.Equal(t, one.users, commonNames(config.Clusters["cluster"].CertificateAuthorityData))
+		assert.Equal(t, one.users, commonNames(config.Clusters[config.Contexts["cluster"].Cluster].CertificateAuthorityData))
 
 		s := newSecretServer(t)
 		c.store(s, one.users, one.peers)
@@ -135,7 +135,9 @@ func TestAuthoritiesThatCannotBeSeparatedAreRefused(t *testing.T) {
 		_, err := program.Run(t, c.node("n1")...)
 		assert.ErrorContains(t, err, one.cause)
 		assert.NoDirExists(t, c.path("n1"))
-		assert.Contains(t, program.Messages(t, "pki", "user", "--dir", c.dir, "--user", "ann"), one.cause)
+		_, err = program.Run(t, "pki", "user", "--dir", c.dir, "--user", "ann")
+		assert.ErrorContains(t, err, one.cause)
+		program.MustRun(t, "pki", "user", "--dir", c.dir, "--user", "ann", "--group", "system:masters")
 
 		s := newSecretServer(t)
 		c.store(s, one.users, one.peers)

@@ -1,33 +1,54 @@
 package setup
 
 import (
+	"bytes"
+	"errors"
+	"fmt"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/ca"
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/fileset"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/pkidir"
 )
 
 func registerPerson(p *ca.Person, flags *pflag.FlagSet) {
 	flags.StringVar(&p.User, "user", "", "name of the user")
-	flags.StringArrayVar(&p.Groups, "group", nil, "group to put the user in; the group system:masters has all permissions. If you renew with --force and omit this flag, the user keeps the previous groups")
+	flags.StringArrayVar(&p.Groups, "group", nil, "group to put the user in; the group system:masters has all permissions. If you renew with --force and specify no permissions, the user keeps the previous ones")
+}
+
+func checkClientFlags(who ca.Person, out string) error {
+	if out == "-" {
+		return errors.New("--out must name a file; the private key is not written to standard output")
+	}
+	return who.Validate()
+}
+
+// writeClient writes the files that prepare adds, and prints the client's paths before the notes about them.
+func writeClient(cmd *cobra.Command, c *pkidir.Client, prepare func() error) error {
+	var notes bytes.Buffer
+	if err := c.Update(cmd.OutOrStdout(), &notes, prepare); err != nil {
+		return err
+	}
+	for _, path := range c.Written {
+		fmt.Fprintln(cmd.OutOrStdout(), path)
+	}
+	fmt.Fprint(cmd.ErrOrStderr(), notes.String())
+	return nil
 }
 
 func pkiUserCommand() *cobra.Command {
-	var (
-		place = ca.Place{WithoutPeers: true}
-		who   ca.Person
-		base  string
-	)
+	var c pkidir.Client
+	c.Place.WithoutPeers = true
+	var base string
 	command := &cobra.Command{
 		Use:   "user --user NAME [--group GROUP]...",
 		Short: "Create or renew a client certificate as PEM files",
 		Long: `Create a client certificate and its key as separate PEM files, for clients such
 as curl or Prometheus. With --force, the command renews the certificate and
-keeps its groups.
+keeps its groups. --group replaces them. If the user loses a group, the file's
+earlier certificates are revoked; run "leasehold config deliver" afterwards.
 
 For leasehold commands, kubectl and Kubernetes client libraries, use "leasehold
 kubeconfig" instead.`,
@@ -38,31 +59,21 @@ kubeconfig" instead.`,
   leasehold pki user --user alice --force`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := who.Validate(); err != nil {
+			if err := checkClientFlags(c.Who, base); err != nil {
 				return err
 			}
 			if base == "" {
-				name, err := who.FileName()
+				name, err := c.Who.FileName()
 				if err != nil {
 					return err
 				}
-				base = filepath.Join(place.Dir, "users", name)
+				base = filepath.Join(c.Place.Dir, "users", name)
 			}
-			former, err := pkidir.FormerClient(cmd.Context(), place, ca.KeyPairAt(base).Cert, who, cmd.ErrOrStderr())
-			if err != nil {
-				return err
-			}
-			cert, key, _, err := place.IssueTo(&who, former.Cert, cmd.ErrOrStderr())
-			if err != nil {
-				return err
-			}
-			out := fileset.Set{Force: place.Force}
-			ca.KeyPairAt(base).AddTo(&out, cert, key)
-			return tell(cmd, &out, place.Dir)
+			return writeClient(cmd, &c, func() error { return c.RunPair(cmd.Context(), base) })
 		},
 	}
-	registerPerson(&who, command.Flags())
+	registerPerson(&c.Who, command.Flags())
 	command.Flags().StringVar(&base, "out", "", "path of the files to write, without .crt and .key (default users/NAME in --dir)")
-	registerPlace(&place, command.Flags(), ca.CertificateDays)
+	registerPlace(&c.Place, command.Flags(), ca.CertificateDays)
 	return command
 }

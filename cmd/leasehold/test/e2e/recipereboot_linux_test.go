@@ -235,7 +235,7 @@ func (f *fleet) mistakes(t *testing.T) {
 	h.install(f.script)
 	require.NoError(t, h.startUnit().Wait(t))
 
-	f.createClient(t, h, strings.ReplaceAll(f.page.Code("sh", "leasehold kubeconfig"), "--group reboot", "--group rebot"))
+	f.createClient(t, h, strings.ReplaceAll(f.page.Code("sh", "leasehold kubeconfig"), "--group reboot", "--group rebot --force"))
 	h.fails("reboot", "Forbidden")
 }
 

@@ -1,15 +1,17 @@
 {{- define "leasehold.kubeconfig" -}}
 {{- $name := include "leasehold.name" . -}}
+{{- /* The suffix keeps the entries of two releases apart when their kubeconfigs are merged. */ -}}
+{{- $suffix := include "leasehold.podDomain" . | sha256sum | trunc 8 -}}
 apiVersion: v1
 kind: Config
 current-context: cluster
 contexts:
-- {name: cluster, context: {cluster: cluster, user: user}}
+- {name: cluster, context: {cluster: cluster-{{ $suffix }}, user: user-{{ $suffix }} }}
 {{- range until (int $.Values.replicas) }}
-- {name: node-{{ . }}, context: {cluster: node-{{ . }}, user: user}}
+- {name: node-{{ . }}, context: {cluster: node-{{ . }}-{{ $suffix }}, user: user-{{ $suffix }} }}
 {{- end }}
 clusters:
-- name: cluster
+- name: cluster-{{ $suffix }}
   cluster:
     {{- if ($.Values.proxy).enabled }}
     server: https://{{ include "leasehold.proxyHost" $ }}:{{ $.Values.service.port }}
@@ -20,13 +22,13 @@ clusters:
     {{- end }}
     certificate-authority: ca.crt
 {{- range until (int $.Values.replicas) }}
-- name: node-{{ . }}
+- name: node-{{ . }}-{{ $suffix }}
   cluster:
     server: https://{{ $name }}-{{ . }}.{{ include "leasehold.podDomain" $ }}:7443
     certificate-authority: ca.crt
 {{- end }}
 users:
-- {name: user, user: {client-certificate: tls.crt, client-key: tls.key}}
+- {name: user-{{ $suffix }}, user: {client-certificate: tls.crt, client-key: tls.key}}
 {{- end }}
 
 {{- $name := include "leasehold.name" . }}

@@ -88,21 +88,13 @@ func (p *Place) AddPair(out *fileset.Set, base string, template x509.Certificate
 	return err
 }
 
-// IssueTo makes a user's certificate. former is the one that it replaces, or nil. What it keeps of former is printed to out.
-func (p *Place) IssueTo(who *Person, former *x509.Certificate, out io.Writer) (cert, key []byte, by *Authority, err error) {
-	if err := errors.Join(p.Validate(), who.Validate()); err != nil {
-		return nil, nil, nil, err
+// IssueTo makes a user's certificate. It keeps the number of days of former, which may be nil.
+func (p *Place) IssueTo(who Person, by *Authority, former *x509.Certificate) (cert, key []byte, err error) {
+	if err := p.checkNoPeer(by, who); err != nil {
+		return nil, nil, err
 	}
-	if by, err = p.Clients(); err != nil {
-		return nil, nil, nil, err
-	}
-	if err := p.checkNoPeer(by, out); err != nil {
-		return nil, nil, nil, err
-	}
-	who.keepGroups(former, by, out)
 	now := time.Now()
-	cert, key, err = by.Issue(who.Template(), p.Lifetime(former, by.Cert.NotAfter, now), now)
-	return cert, key, by, err
+	return by.Issue(who.Template(), p.Lifetime(former, by.Cert.NotAfter, now), now)
 }
 
 // ReplacePair keeps the names of base.crt.

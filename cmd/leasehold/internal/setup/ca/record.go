@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/client-go/tools/clientcmd/api"
+
 	"github.com/leasehold/leasehold/cmd/internal/kubeconfig"
 	"github.com/leasehold/leasehold/cmd/internal/revocation"
 	"github.com/leasehold/leasehold/cmd/internal/smallfile"
@@ -19,16 +21,19 @@ import (
 type Record struct {
 	Time        time.Time `json:"time"`
 	File        string    `json:"file"`             // where it was written; stored relative to --dir
-	Server      string    `json:"server,omitempty"` // of a kubeconfig's current context
+	Server      string    `json:"server,omitempty"` // of the user's first context; see ServersIn
 	Namespace   string    `json:"namespace,omitempty"`
 	Certificate string    `json:"certificate"` // PEM, with intermediate CAs
 	// Nodes has the servers of the contexts node-*, by name. v0.6.0 did not record them.
 	Nodes map[string]string `json:"nodes,omitempty"`
+	// Replaces is the fingerprint of the certificate that this one has renewed. v0.7.0 did not record it.
+	Replaces string `json:"replaces,omitempty"`
 
 	Chain []*x509.Certificate `json:"-"`
 }
 
 func (r Record) Name() string        { return r.Chain[0].Subject.CommonName }
+func (r Record) Groups() []string    { return r.Chain[0].Subject.Organization }
 func (r Record) Fingerprint() string { return revocation.Fingerprint(r.Chain[0]) }
 
 // Kind returns revocation.Node or revocation.User.
@@ -77,20 +82,24 @@ func IssuedIn(path string, data []byte) (found []Record) {
 		add(Record{}, data)
 		return found
 	}
-	var r Record
-	if context := file.Contexts[file.CurrentContext]; context != nil && file.Clusters[context.Cluster] != nil {
-		r.Server, r.Namespace = file.Clusters[context.Cluster].Server, context.Namespace
-	}
-	r.Nodes = map[string]string{}
-	for name, context := range file.Contexts {
-		if kubeconfig.IsNode(name) && file.Clusters[context.Cluster] != nil {
-			r.Nodes[name] = file.Clusters[context.Cluster].Server
-		}
-	}
 	for _, user := range slices.Sorted(maps.Keys(file.AuthInfos)) {
-		add(r, file.AuthInfos[user].ClientCertificateData)
+		add(ContextsOf(file, user), file.AuthInfos[user].ClientCertificateData)
 	}
 	return found
+}
+
+// ContextsOf returns a record with only the servers and the namespace of a kubeconfig's user entry.
+func ContextsOf(file *api.Config, user string) Record {
+	r := Record{Nodes: map[string]string{}}
+	for i, server := range ServersIn(file, user) {
+		if i == 0 {
+			r.Server, r.Namespace = server.URL, file.Contexts[server.Name].Namespace
+		}
+		if kubeconfig.IsNode(server.Name) {
+			r.Nodes[server.Name] = server.URL
+		}
+	}
+	return r
 }
 
 // IssuedAt is IssuedIn for a file, which need not exist.

@@ -17,7 +17,6 @@ import (
 	"github.com/leasehold/leasehold/cmd/internal/kubeconfig"
 	"github.com/leasehold/leasehold/cmd/internal/printable"
 	"github.com/leasehold/leasehold/cmd/internal/smallfile"
-	"github.com/leasehold/leasehold/httpapi/auth/rbac"
 )
 
 // A certificate that replaces another keeps the server's names, the user's groups and the number of days, unless a flag says otherwise.
@@ -78,53 +77,6 @@ func TellNames(out io.Writer, path string, cert *x509.Certificate, kept []string
 	}
 }
 
-// keepGroups gives a user without --group the groups of the former certificate, if the same authority signed that for the same user.
-func (p *Person) keepGroups(former *x509.Certificate, by *Authority, out io.Writer) {
-	if len(p.Groups) > 0 || former == nil || former.Subject.CommonName != p.User {
-		return
-	}
-	kept := slices.DeleteFunc(slices.Clone(former.Subject.Organization), func(group string) bool {
-		return len(p.Locks) > 0 && strings.HasPrefix(group, rbac.LockGroupPrefix)
-	})
-	if len(kept) == 0 {
-		return
-	}
-	groups := strings.Join(kept, ", ")
-	if former.CheckSignatureFrom(by.Cert) != nil {
-		fmt.Fprintf(out, "warning: dropped the groups %s from the new certificate, because another CA signed the previous certificate; to keep them, specify --group or --lock again\n", printable.Line(groups))
-		return
-	}
-	p.Groups = kept
-	fmt.Fprintf(out, "kept the groups of the previous certificate: %s (use --lock or --group to change them)\n", printable.Line(groups))
-}
-
-// FormerKubeconfig holds a user's certificate and servers in a kubeconfig that is replaced.
-type FormerKubeconfig struct {
-	Cert      *x509.Certificate
-	Servers   []kubeconfig.Server // the current context first
-	Namespace string              // of the current context
-}
-
-// ReplacedKubeconfig returns the user's certificate and servers in a kubeconfig that --force replaces.
-func (p *Place) ReplacedKubeconfig(path, user string) (former FormerKubeconfig) {
-	if !p.Force {
-		return former
-	}
-	file, err := kubeconfig.ReadFile(path)
-	if err != nil {
-		return former
-	}
-	if info := file.AuthInfos[user]; info != nil {
-		if block, _ := pem.Decode(info.ClientCertificateData); block != nil {
-			former.Cert, _ = x509.ParseCertificate(block.Bytes) // nil if it is no certificate
-		}
-	}
-	if former.Servers = ServersIn(file, user); len(former.Servers) > 0 {
-		former.Namespace = file.Contexts[former.Servers[0].Name].Namespace
-	}
-	return former
-}
-
 // ServersIn returns the contexts of a user, the current one first.
 func ServersIn(file *api.Config, user string) (servers []kubeconfig.Server) {
 	for name, context := range file.Contexts {
@@ -136,13 +88,18 @@ func ServersIn(file *api.Config, user string) (servers []kubeconfig.Server) {
 	return servers
 }
 
-// compareContexts puts the current context first, and node-10 after node-9.
+// compareContexts puts the current context first, the nodes last, and node-10 after node-9.
 func compareContexts(file *api.Config, a, b string) int {
 	switch {
 	case a == file.CurrentContext:
 		return -1
 	case b == file.CurrentContext:
 		return 1
+	case kubeconfig.IsNode(a) != kubeconfig.IsNode(b):
+		if kubeconfig.IsNode(a) {
+			return 1
+		}
+		return -1
 	case len(a) != len(b):
 		return len(a) - len(b)
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/cmd/internal/certfile"
-	"github.com/leasehold/leasehold/cmd/internal/printable"
 	"github.com/leasehold/leasehold/cmd/internal/smallfile"
 )
 
@@ -79,9 +78,9 @@ func (r Role) Tell(out io.Writer, path string) {
 	}
 }
 
-// checkNoPeer returns an error if the peers' authority in --dir would sign a user. If they only overlap it prints a warning: the
-// administrator needs a certificate to mend that.
-func (p *Place) checkNoPeer(clients *Authority, out io.Writer) error {
+// checkNoPeer returns an error if the peers' authority in --dir would sign a user. If they only overlap, it accepts an
+// administrator, who needs a certificate to fix that.
+func (p *Place) checkNoPeer(clients *Authority, who Person) error {
 	peers := &Authority{Files: KeyPairAt(filepath.Join(p.Dir, "peer-ca"))}
 	data, _ := smallfile.Read(peers.Files.Cert) // it may be kept elsewhere
 	if peers.All = CertificatesIn(data); len(peers.All) == 0 {
@@ -90,8 +89,8 @@ func (p *Place) checkNoPeer(clients *Authority, out io.Writer) error {
 	if peers.Cert = peers.All[0]; peers.Same(clients) {
 		return fmt.Errorf("%s is also the peer CA (%s), so a user could impersonate a node; use a separate CA for users", clients.Files.Cert, peers.Files.Cert)
 	}
-	if err := Separate(clients, peers).Check(); err != nil {
-		fmt.Fprintf(out, "warning: %s\n", printable.Lines(err.Error()))
+	if slices.Contains(who.Groups, "system:masters") {
+		return nil
 	}
-	return nil
+	return Separate(clients, peers).Check()
 }

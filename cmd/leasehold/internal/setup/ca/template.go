@@ -16,7 +16,7 @@ import (
 type Person struct {
 	User   string
 	Groups []string
-	Locks  []string // groups of locks, which replace those of a former certificate
+	Locks  []string // groups of locks
 }
 
 func (p *Person) Validate() error {

@@ -16,17 +16,17 @@ func TestRevocationReachesTheHostsAndSparesOtherCertificates(t *testing.T) {
 	for _, c := range []struct {
 		target  string
 		renewed bool // is revoked too
-	}{{"lost", false}, {"X509SHA256=", false}, {"--user u --keep-newest", false}, {"--user u", true}} {
-		s.run("kubeconfig --user u --lock job --force")
+	}{{"X509SHA256=", false}, {"--user u --keep-newest", false}, {"--user u", true}} {
+		s.run("kubeconfig --user u --lock job -n default --force")
 		s.sh("cp u.kubeconfig lost")
-		assert.Contains(t, program.Messages(t, "kubeconfig", "--user", "u", "--force"), "stays valid")
+		assert.Contains(t, program.Messages(t, "kubeconfig", "--user", "u", "--lock", "job", "--force"), "stays valid")
 		lost, renewed := s.chain("lost"), s.chain("u.kubeconfig")
 		if c.target == "X509SHA256=" {
 			c.target += revocation.Fingerprint(lost[0])
 		}
 		s.sh("rm u.kubeconfig")
 		s.deliver("pki revoke " + c.target)
-		s.run("kubeconfig --user u")
+		s.run("kubeconfig --user u --lock job --force")
 		list := s.revoked("c")
 		assert.Error(t, list.CheckClient(lost), c.target)
 		assert.Equal(t, c.renewed, list.CheckClient(renewed) != nil, c.target)

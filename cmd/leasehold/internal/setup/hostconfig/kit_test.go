@@ -126,7 +126,7 @@ func (s site) client(path string) (cert, cas []byte) {
 	s.Helper()
 	file, err := kubeconfig.ReadFile(path)
 	require.NoError(s, err)
-	return file.AuthInfos[file.Contexts["cluster"].AuthInfo].ClientCertificateData, file.Clusters["cluster"].CertificateAuthorityData
+	return file.AuthInfos[file.Contexts["cluster"].AuthInfo].ClientCertificateData, file.Clusters[file.Contexts["cluster"].Cluster].CertificateAuthorityData
 }
 
 func (s site) chain(path string) []*x509.Certificate {

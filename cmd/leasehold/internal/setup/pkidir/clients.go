@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -26,7 +27,7 @@ import (
 type clientUpdate struct {
 	*Dir
 	by      *ca.Authority // nil if its key is not here
-	cas     []byte        // their certificates, and the kubeconfigs that trust them, belong to this cluster
+	cas     []byte        // sign the certificates of this cluster, and perhaps of others
 	records []ca.Record   // of the users, oldest first
 	revoked *revocation.List
 	onNodes func() *revocation.List // their revocations
@@ -37,12 +38,21 @@ type clientUpdate struct {
 	retrust   func([]byte) []byte  // changes the CAs of a kubeconfig, unless it is nil
 
 	present map[string]bool // by fingerprint, the certificates that a file has
+
+	unconfirmed error // why no node could tell onNodes its revocations, or nil
 }
 
 func (d *Dir) clientUpdate(ctx context.Context, by *ca.Authority, cas []byte) (c *clientUpdate, err error) {
 	never := func(ca.Record) bool { return false }
 	c = &clientUpdate{Dir: d, by: by, cas: cas, replaces: never, recreates: never, present: map[string]bool{}}
-	c.onNodes = sync.OnceValue(func() *revocation.List { return d.revokedOnNodes(ctx, by) })
+	c.onNodes = sync.OnceValue(func() *revocation.List {
+		if d.cluster == nil {
+			return nil
+		}
+		revoked, err := askRevocations(ctx, d, by)
+		c.unconfirmed = err
+		return revoked
+	})
 	if c.records, err = d.records(); err == nil {
 		_, c.revoked, err = d.revocations()
 	}
@@ -54,22 +64,6 @@ func (d *Dir) clientUpdate(ctx context.Context, by *ca.Authority, cas []byte) (c
 func (c *clientUpdate) current() []ca.Record {
 	replaced := replacedIn(c.records)
 	return slices.DeleteFunc(slices.Clone(c.records), func(r ca.Record) bool { return replaced[r.Fingerprint()] || r.Revoked(c.revoked) })
-}
-
-// replacedIn returns the fingerprints of the records that have a successor: a later one of that name, in the same file or its substitute.
-func replacedIn(records []ca.Record) map[string]bool {
-	later, replaced := map[[2]string]bool{}, map[string]bool{}
-	for _, record := range slices.Backward(records) {
-		own := [2]string{record.Name(), record.File}
-		replaced[record.Fingerprint()] = later[own] || later[[2]string{record.Name(), substitute(record)}]
-		later[own] = true
-	}
-	return replaced
-}
-
-// substitute returns the file for a re-created certificate whose own is taken, or is outside the working directory.
-func substitute(record ca.Record) string {
-	return record.Fingerprint()[:8] + "-" + filepath.Base(record.File)
 }
 
 // run rewrites the files that the records name and the kubeconfigs here, and re-creates the missing ones.
@@ -85,10 +79,11 @@ func (c *clientUpdate) run() error {
 		}
 	}
 	for _, record := range c.current() {
-		if !c.present[record.Fingerprint()] && c.recreates(record) && c.mayIssue(record) {
-			if err := c.recreate(record); err != nil {
-				return fmt.Errorf("nothing was changed: %s: %w", record.File, err)
-			}
+		if c.present[record.Fingerprint()] || !c.recreates(record) {
+			continue
+		}
+		if err := c.recreate(record); err != nil {
+			return fmt.Errorf("nothing was changed: %s: %w", record.File, err)
 		}
 	}
 	return nil
@@ -99,13 +94,16 @@ func (c *clientUpdate) rewrite(path string) error {
 	data, _ := c.Out.Read(path) // a file that cannot be read is re-created, and an empty one has nothing to update
 	if base, ok := strings.CutSuffix(path, ".crt"); ok {
 		key, _ := c.Out.Read(ca.KeyPairAt(base).Key) // likewise
+		if found := ca.IssuedIn(path, data); len(found) == 0 || !hasCertificate(c.records, found[0]) {
+			return nil
+		}
 		changed, err := c.resign(path, &data, &key)
 		if changed {
 			c.putPair(path, data, key)
 		}
 		return err
 	}
-	if all := ca.IssuedIn(path, data); len(all) == 1 && all[0].SignedBy(c.cas) && all[0].Revoked(c.revoked) {
+	if all := ca.IssuedIn(path, data); len(all) == 1 && hasCertificate(c.records, all[0]) && all[0].Revoked(c.revoked) {
 		if c.retrust != nil {
 			c.note("skipped %s, whose certificate is revoked", path)
 		}
@@ -122,23 +120,40 @@ func (c *clientUpdate) putPair(path string, cert, key []byte) {
 func (c *clientUpdate) rewriteKubeconfig(path string, data []byte, changed bool) error {
 	file, err := kubeconfig.Decode(data) // unlike kubeconfig.Parse, it keeps relative paths
 	if err != nil {
-		c.note("warning: skipped %s: %v", path, err)
+		c.note("skipped %s, which is not a valid kubeconfig: %v", path, err)
 		return nil
 	}
-	for _, user := range file.AuthInfos {
-		resigned, err := c.resign(path, &user.ClientCertificateData, &user.ClientKeyData)
-		if changed = changed || resigned; err != nil {
-			return err
+	users := c.ownUsers(file)
+	if len(users) == 0 && len(file.Contexts) > 0 && path == adminFile {
+		c.note("skipped %s, which belongs to another cluster", path)
+	}
+	var proxied *api.Cluster
+	for _, name := range users {
+		if user := file.AuthInfos[name]; user != nil {
+			resigned, err := c.resign(path, &user.ClientCertificateData, &user.ClientKeyData)
+			if err != nil {
+				return err
+			}
+			changed = changed || resigned
+		}
+		changed = c.setNodes(file, name) || changed
+		for _, context := range file.Contexts {
+			cluster := file.Clusters[context.Cluster]
+			if context.AuthInfo != name || !c.trustsCA(cluster) {
+				continue
+			}
+			if c.retrust != nil {
+				cluster.CertificateAuthorityData = c.retrust(cluster.CertificateAuthorityData)
+				changed = true
+			}
+			if c.cluster.NeedsProxyBundle(cluster.Server) {
+				proxied = cluster
+			}
 		}
 	}
-	changed = c.setNodes(file) || changed
-	var proxied *api.Cluster
-	for _, cluster := range file.Clusters {
-		if c.retrust != nil && c.isOurs(cluster) {
-			cluster.CertificateAuthorityData, changed = c.retrust(cluster.CertificateAuthorityData), true
-		}
-		if c.isOurs(cluster) && c.cluster.NeedsProxyBundle(cluster.Server) {
-			proxied = cluster
+	for _, name := range users {
+		if chain := certificateOf(file, name); len(chain) > 0 {
+			kubeconfig.RenameEntries(file, name, chain[0].Subject.CommonName)
 		}
 	}
 	if data, err = clientcmd.Write(*file); err != nil || !changed {
@@ -153,14 +168,35 @@ func (c *clientUpdate) rewriteKubeconfig(path string, data []byte, changed bool)
 	return nil
 }
 
-func (c *clientUpdate) isOurs(cluster *api.Cluster) bool {
+// ownUsers returns the user entries that belong to this cluster. A merged file has others too.
+func (c *clientUpdate) ownUsers(file *api.Config) (users []string) {
+	for _, context := range file.Contexts {
+		r := ca.ContextsOf(file, context.AuthInfo)
+		r.Chain = certificateOf(file, context.AuthInfo)
+		known := len(r.Chain) > 0 && (hasCertificate(c.records, r) || c.present[r.Fingerprint()])
+		if known || c.listsOwnNodes(r) {
+			users = append(users, context.AuthInfo)
+		}
+	}
+	slices.Sort(users)
+	return slices.Compact(users)
+}
+
+func certificateOf(file *api.Config, user string) []*x509.Certificate {
+	if file.AuthInfos[user] == nil {
+		return nil
+	}
+	return ca.CertificatesIn(file.AuthInfos[user].ClientCertificateData)
+}
+
+func (c *clientUpdate) trustsCA(cluster *api.Cluster) bool {
 	return cluster != nil && !bytes.Equal(ca.WithoutCAs(cluster.CertificateAuthorityData, c.cas), ca.WithoutCAs(cluster.CertificateAuthorityData, nil))
 }
 
-// setNodes updates the contexts cluster and node-*, and reports whether they have changed. New ones are copies of the context cluster.
-func (c *clientUpdate) setNodes(file *api.Config) bool {
+// setNodes updates a user's contexts cluster and node-*, and reports whether they have changed. New ones are copies of the context cluster.
+func (c *clientUpdate) setNodes(file *api.Config, user string) bool {
 	main := file.Contexts["cluster"]
-	if main == nil || !c.isOurs(file.Clusters[main.Cluster]) {
+	if main == nil || main.AuthInfo != user || !c.trustsCA(file.Clusters[main.Cluster]) {
 		return false
 	}
 	former := slices.DeleteFunc(ca.ServersIn(file, main.AuthInfo), addedByHand)
@@ -175,8 +211,12 @@ func (c *clientUpdate) setNodes(file *api.Config) bool {
 	}
 	for _, server := range next {
 		cluster, context := template, *cmp.Or(contexts[server.Name], main)
-		cluster.Server, context.Cluster = server.URL, server.Name
-		file.Clusters[server.Name], file.Contexts[server.Name] = &cluster, &context
+		if context.AuthInfo != user { // in a merged file, another cluster has this name
+			c.note("did not add %s to a merged kubeconfig, in which another user has the context %s", server.URL, server.Name)
+			continue
+		}
+		cluster.Server, context.Cluster = server.URL, kubeconfig.EntryBeside(main.Cluster, server.Name)
+		file.Clusters[context.Cluster], file.Contexts[server.Name] = &cluster, &context
 	}
 	if file.Contexts[file.CurrentContext] == nil {
 		file.Contexts["cluster"].Namespace, file.CurrentContext = cmp.Or(contexts[file.CurrentContext], main).Namespace, "cluster"
@@ -211,16 +251,17 @@ func (c *clientUpdate) resign(path string, cert, key *[]byte) (changed bool, err
 	return err == nil, err
 }
 
-// mayIssue reports whether a certificate may get a successor. It asks the nodes, because this copy of the directory may be outdated.
+// mayIssue reports whether a certificate may get a successor. It asks the nodes, because this copy of the directory may
+// be outdated. If none responds, only adminFile is renewed, which the operator needs after the certificates have expired.
 func (c *clientUpdate) mayIssue(record ca.Record) bool {
 	if record.Revoked(c.revoked) {
 		return false
 	}
-	revoked := record.Revoked(c.onNodes())
-	if revoked {
-		c.note("warning: skipped %s, whose certificate is revoked on the nodes; the local revocation list %s is outdated", record.File, c.revokedPath())
+	if record.Revoked(c.onNodes()) {
+		c.note("skipped %s, whose certificate is revoked on the nodes; the local revocation list %s is outdated", record.File, c.revokedPath())
+		return false
 	}
-	return !revoked
+	return c.unconfirmed == nil || c.extends && isAdminFile(record.File, record.Name())
 }
 
 func (c *clientUpdate) issue(record ca.Record) (cert, key []byte, err error) {
@@ -237,17 +278,20 @@ func (c *clientUpdate) issue(record ca.Record) (cert, key []byte, err error) {
 // recreate writes a client's missing file with a new key, below the working directory and without replacing another file.
 func (c *clientUpdate) recreate(record ca.Record) error {
 	if c.by == nil {
-		c.note("warning: the file %s of user %q is missing, and re-creating it requires the CA's key; create a new file with `leasehold kubeconfig --force`", record.File, record.Name())
+		c.noteNotRecreated(record, "that requires the CA's key")
+		return nil
+	}
+	if !c.mayIssue(record) {
+		if c.unconfirmed != nil {
+			c.noteNotRecreated(record, "no node could confirm that its certificate is not revoked")
+		}
 		return nil
 	}
 	cert, key, err := c.issue(record)
 	if err != nil {
 		return err
 	}
-	path := record.File
-	if !filepath.IsLocal(path) || c.Out.Has(path) {
-		path = substitute(record)
-	}
+	path := c.pathFor(record)
 	c.note("the file %s of user %q was missing, so it was re-created as %s; if that user no longer needs access, revoke the user with `leasehold pki revoke --user NAME`", record.File, record.Name(), path)
 	if record.Server == "" {
 		c.putPair(path, cert, key)
@@ -257,7 +301,52 @@ func (c *clientUpdate) recreate(record ca.Record) error {
 	if err != nil {
 		return err
 	}
+	next := ca.IssuedIn(path, data)[0]
+	c.present[next.Fingerprint()] = true
+	if err := c.addSuccessor(next, record); err != nil {
+		return err
+	}
 	return c.rewriteKubeconfig(path, data, true)
+}
+
+// pathFor returns where a missing file is re-created. A user's only kubeconfig gets the default name if its own is outside
+// the working directory.
+func (c *clientUpdate) pathFor(record ca.Record) string {
+	if c.sharesPath(record) {
+		return substitute(record)
+	}
+	if filepath.IsLocal(record.File) && !c.Out.Has(record.File) {
+		return record.File
+	}
+	name, err := (&ca.Person{User: record.Name()}).FileName()
+	path := name + ".kubeconfig"
+	history := historyOf(record, c.records)
+	ambiguous := slices.ContainsFunc(c.records, func(other ca.Record) bool {
+		return (other.Name() == record.Name() || other.File == path) && !hasCertificate(history, other)
+	})
+	if err != nil || record.Server == "" || ambiguous || c.Out.Has(path) {
+		return substitute(record)
+	}
+	return path
+}
+
+func (c *clientUpdate) noteNotRecreated(record ca.Record, reason string) {
+	c.note("the file %s of user %q is missing, and was not re-created because %s; renew it with `leasehold kubeconfig --force`",
+		record.File, record.Name(), reason)
+}
+
+// sharesPath reports whether a client in another namespace has a valid file of the same name, which v0.7.0 accepted.
+// That client must not get this one's file, so a note names it.
+func (c *clientUpdate) sharesPath(record ca.Record) (shared bool) {
+	for _, other := range historyOf(record, c.records) {
+		if namespaceOf(other) == namespaceOf(record) || !isUnexpired(other) || other.Revoked(c.revoked) {
+			continue
+		}
+		shared = shared || other.File == record.File
+		c.note("user %q also had %s for the namespace %q, and only the file for %q is re-created; create the other with `leasehold kubeconfig --out`",
+			record.Name(), other.File, namespaceOf(other), namespaceOf(record))
+	}
+	return shared
 }
 
 func isUnexpired(record ca.Record) bool { return time.Now().Before(record.Chain[0].NotAfter) }

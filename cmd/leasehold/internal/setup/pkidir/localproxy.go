@@ -3,7 +3,6 @@ package pkidir
 import (
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -56,15 +55,14 @@ func (p LocalProxy) AddBundle(out *fileset.Set, trusted []byte) error {
 	return err
 }
 
-// Tell prints how to start the proxy.
-func (p LocalProxy) Tell(out io.Writer) {
+// instructions says how to start the proxy.
+func (p LocalProxy) instructions() string {
 	name := func(path string) string { return printable.ShellWord(filepath.Base(path)) }
 	if p.Cluster.NoPackage {
-		fmt.Fprintf(out, "copy the kubeconfig to the client's machine, and keep this command running there:\n  leasehold proxy --listen %s --kubeconfig %s\n",
+		return fmt.Sprintf("copy the kubeconfig to the client's machine, and keep this command running there:\n  leasehold proxy --listen %s --kubeconfig %s",
 			p.Cluster.LoopbackProxy(), name(p.Kubeconfig))
-		return
 	}
-	fmt.Fprintf(out, "if the client runs on a node's host, copy only the kubeconfig, because the .tar file would overwrite that host's proxy settings\n"+
+	return fmt.Sprintf("if the client runs on a node's host, copy only the kubeconfig, because the .tar file would overwrite that host's proxy settings\n"+
 		"if it runs elsewhere, copy both files there, install the leasehold package, and run:\n"+
-		"  sudo tar -C /etc -xf %s && sudo systemctl enable --now leasehold-proxy\n", name(p.bundlePath()))
+		"  sudo tar -C /etc -xf %s && sudo systemctl enable --now leasehold-proxy", name(p.bundlePath()))
 }

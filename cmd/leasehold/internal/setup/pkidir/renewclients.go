@@ -25,10 +25,20 @@ func (r *Renewal) RunClients(ctx context.Context, out io.Writer, dryRun bool) er
 	}
 	due := map[string]bool{}
 	for _, record := range c.current() {
-		if r.isDue(record.Chain[0]) && c.mayIssue(record) {
-			due[record.Fingerprint()] = true
-			fmt.Fprintf(out, "%s: user %q, valid until %s\n", printable.Line(record.File), record.Name(), record.Chain[0].NotAfter.Format(time.DateOnly))
+		if !r.isDue(record.Chain[0]) {
+			continue
 		}
+		allowed := c.mayIssue(record)
+		if !allowed && c.unconfirmed == nil {
+			continue
+		}
+		if !allowed && !dryRun {
+			return fmt.Errorf("nothing was changed, because %w\n"+
+				"if the nodes' certificates have expired, run `leasehold pki renew` and deliver them first\n"+
+				"to renew a client without the nodes, run `leasehold kubeconfig --force` or `leasehold pki user --force`, and specify its --lock or --group", c.unconfirmed)
+		}
+		due[record.Fingerprint()] = true
+		fmt.Fprintf(out, "%s: user %q, valid until %s\n", printable.Line(record.File), record.Name(), record.Chain[0].NotAfter.Format(time.DateOnly))
 	}
 	if len(due) == 0 {
 		r.tellNext(out)

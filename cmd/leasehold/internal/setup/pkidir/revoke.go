@@ -3,7 +3,6 @@ package pkidir
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -28,6 +27,7 @@ type Revocation struct {
 	Users             []string
 	KeepNewest, Force bool
 	known             []ca.Record
+	files             []ca.Record // the certificates of the targets that are files
 }
 
 // Run revokes the certificates of Users, and the targets: fingerprints or files.
@@ -56,15 +56,19 @@ func (r *Revocation) Run(ctx context.Context, targets []string) (err error) {
 	if err != nil {
 		return err
 	}
-	if r.cluster == nil {
-		r.note("the nodes do not have the new revocation list yet; copy %s to the --revocation-file of each node", r.revokedPath())
-		return nil
+	if err := r.checkNoCopyStaysValid(list); err != nil {
+		return err
 	}
-	if admin := ca.IssuedAt(adminFile); len(admin) > 0 && admin[0].Revoked(list) && !admin[0].Revoked(before) {
+	if r.cluster == nil {
+		return r.deliverRevocations()
+	}
+	revokedNow := func(c ca.Record) bool { return r.owns(c, r.known) && c.Revoked(list) && !c.Revoked(before) }
+	if slices.ContainsFunc(ca.IssuedAt(adminFile), revokedNow) {
 		c, err := r.clientRenewal(ctx)
 		if err == nil {
 			r.note("replaced the revoked certificate in %s with a new one", adminFile)
 			c.revoked = before
+			c.replaces = revokedNow
 			err = c.rewrite(adminFile)
 		}
 		if err != nil {
@@ -73,7 +77,36 @@ func (r *Revocation) Run(ctx context.Context, targets []string) (err error) {
 	} else if !fileset.Exists(adminFile) && slices.Contains(r.Users, "admin") && !r.KeepNewest {
 		r.note("to create a new %s, run: leasehold kubeconfig%s --user admin --group system:masters", adminFile, r.placeFlags())
 	}
-	return r.plan.deliver(updateBundle)
+	return r.deliverRevocations()
+}
+
+// deliverRevocations says how the nodes get a changed list.
+func (d *Dir) deliverRevocations() error {
+	if d.cluster == nil {
+		d.note("the nodes do not have the new revocation list yet; copy %s to the --revocation-file of each node", d.revokedPath())
+		return nil
+	}
+	return d.plan.deliver(updateBundle)
+}
+
+// checkNoCopyStaysValid returns an error if a lost copy of a target may have a certificate that list accepts. v0.7.0 did
+// not record a renewal under another path, so a certificate with the same user and groups counts too.
+func (r *Revocation) checkNoCopyStaysValid(list *revocation.List) error {
+	removed := r.removedCAs()
+	for _, file := range r.files {
+		history := historyOf(file, r.known)
+		for _, other := range r.known {
+			alike := other.Name() == file.Name() && slices.Equal(other.Groups(), file.Groups())
+			if other.Kind() != revocation.User || other.Status(list, removed) != "valid" || !alike && !hasCertificate(history, other) {
+				continue
+			}
+			return fmt.Errorf("nothing was changed, because a copy of %q may have another valid certificate, such as %s\n"+
+				"  - to revoke all certificates of the user, specify --user %s\n"+
+				"  - to revoke only the one that is in the file now, specify its fingerprint %s",
+				file.File, other.Fingerprint(), printable.ShellWord(file.Name()), file.Fingerprint())
+		}
+	}
+	return nil
 }
 
 // revokeUser revokes by name and time, which includes certificates that were never recorded. Times have only seconds, so it adds the
@@ -114,6 +147,12 @@ func (r *Revocation) revokeOne(target string) error {
 			return fmt.Errorf("%s must contain exactly one client or peer certificate, but has %d; specify --user or a fingerprint", target, len(found))
 		}
 		fingerprint = found[0].Fingerprint()
+		if r.cluster != nil && found[0].Server != "" && !r.owns(found[0], r.known) {
+			return fmt.Errorf("%q belongs to another cluster than %s, so nothing was changed\n"+
+				"specify that cluster's --dir. To revoke the certificate in this cluster, specify its fingerprint %s", target, r.Place.Dir, fingerprint)
+		}
+		found[0].File = relative(".", target)
+		r.files = append(r.files, found[0])
 	}
 	owner := "an unknown owner"
 	if len(found) > 0 {
@@ -231,16 +270,5 @@ func List(d *Dir, out io.Writer) error {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", c.Kind(), printable.Line(c.Name()), status, c.Time.Format(time.DateOnly),
 			cert.NotAfter.Format(time.DateOnly), c.Fingerprint(), cmp.Or(printable.Line(strings.Join(cert.Subject.Organization, ",")), "-"))
 	}
-	if fileset.Exists(d.script()) {
-		d.note("warning: the latest changes, including any revocations, may not be on the nodes yet; run: %s", d.deliverCommand())
-	}
 	return table.Flush()
-}
-
-// TellStillValid says that replacing a client's certificate has not revoked the former one, which may be nil.
-func TellStillValid(p *ca.Place, former *x509.Certificate, out io.Writer) {
-	_, list, _ := (&Dir{Place: *p}).revocations() // it only selects a message
-	if former != nil && time.Now().Before(former.NotAfter) && list.CheckClient([]*x509.Certificate{former}) == nil {
-		fmt.Fprintf(out, "the previous certificate stays valid until %s, unless you revoke it with `leasehold pki revoke`\n", former.NotAfter.Format(time.DateOnly))
-	}
 }

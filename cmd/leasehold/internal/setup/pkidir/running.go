@@ -70,15 +70,3 @@ func askRevocations(ctx context.Context, d *Dir, by *ca.Authority) (*revocation.
 	revoked, _ := revocation.Parse([]byte(strings.Join(lines, "\n")))
 	return revoked, nil
 }
-
-// revokedOnNodes is askRevocations for a command that must work without the nodes, as after their certificates have expired.
-func (d *Dir) revokedOnNodes(ctx context.Context, by *ca.Authority) *revocation.List {
-	if d.cluster == nil {
-		return nil
-	}
-	revoked, err := askRevocations(ctx, d, by)
-	if err != nil {
-		d.note("warning: %s", strings.SplitN(err.Error(), ": ", 2)[0])
-	}
-	return revoked
-}
