@@ -47,7 +47,9 @@ type Keeper struct {
 	client *source[Authorities] // nil without client certificates
 	peer   *source[peerTrust]
 
-	revoked *source[revocations]
+	revoked           *source[RevocationFile]
+	memberRevocations atomic.Pointer[memberRevocations] // nil until SetMemberRevocations
+	lastRevocations   atomic.Pointer[revocations]       // the last result of the method revocations
 
 	etcd       *source[tls.Certificate] // nil without an etcd port
 	etcdClient *source[Authorities]     // likewise

@@ -51,7 +51,7 @@ func (k *Keeper) Digests() map[string]string {
 	for _, s := range k.clientSources() {
 		all[s.files[0].Flag] = s.value().digest()
 	}
-	if digest := k.revoked.value().digest; digest != "" {
+	if digest := k.revoked.value().Digest; digest != "" {
 		all[k.config.Revocations.Flag] = digest
 	}
 	return all

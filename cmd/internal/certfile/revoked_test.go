@@ -13,7 +13,7 @@ import (
 func TestARevokedUserOfASharedCAIsNoPeer(t *testing.T) {
 	list, err := revocation.Parse([]byte("user prometheus\n"))
 	require.NoError(t, err)
-	k := &Keeper{revoked: &source[revocations]{}}
-	k.revoked.current.Store(&revocations{list: list, sharedCA: true})
+	k := &Keeper{config: Config{SharedCA: true}, revoked: &source[RevocationFile]{}}
+	k.revoked.current.Store(&RevocationFile{List: list})
 	require.ErrorContains(t, k.RevokedPeer([]*x509.Certificate{{Subject: pkix.Name{CommonName: "prometheus"}}}), `user "prometheus"`)
 }

@@ -135,6 +135,11 @@ func (l *List) Covers(entry Entry) bool {
 	return ok && (own.Before.IsZero() || !entry.Before.IsZero() && !own.Before.Before(entry.Before))
 }
 
+// CoversAll reports whether the list covers each entry of other.
+func (l *List) CoversAll(other *List) bool {
+	return !slices.ContainsFunc(other.Entries(), func(entry Entry) bool { return !l.Covers(entry) })
+}
+
 // CheckClient checks the certificates that a client has sent, its own first.
 func (l *List) CheckClient(chain []*x509.Certificate) error { return l.check(User, chain) }
 

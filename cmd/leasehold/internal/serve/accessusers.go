@@ -10,7 +10,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/leasehold/leasehold/cmd/internal/admin"
-	"github.com/leasehold/leasehold/cmd/internal/revocation"
 )
 
 const (
@@ -87,10 +86,8 @@ func (s *statusReporter) handleUsers(r *http.Request) (any, error) {
 		return nil, apierrors.NewBadRequest("specify the subject of a CA, as in ?issuer=CN=leasehold-ca")
 	}
 	list := s.access.authenticator.clients.usersOf(issuer, s.clients.Certificates(), time.Now())
-	if revoked, ok := s.certificates.ClientRevocations().(interface{ Entries() []revocation.Entry }); ok {
-		for _, entry := range revoked.Entries() {
-			list.Revoked = append(list.Revoked, entry.String())
-		}
+	for _, entry := range s.certificates.RevocationFile().List.Entries() {
+		list.Revoked = append(list.Revoked, entry.String())
 	}
 	return list, nil
 }

@@ -101,7 +101,7 @@ func (s *service) newEtcdServer(mainEtcd *etcd.Main, mover *etcd.Mover) *etcd.Se
 		Authorities:     s.certificates.EtcdAuthorities,
 		Revocations:     s.certificates.ClientRevocations,
 		Unlisted:        s.access.rejections.etcdClientNotAllowed,
-	}, s.quotaNode)
+	}, s.gate)
 }
 
 // runEtcdServer serves until shutdown is called; calling it twice is safe. If the listener fails, one error is sent to s.serveErrors.

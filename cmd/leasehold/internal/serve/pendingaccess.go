@@ -20,7 +20,7 @@ func (s *statusReporter) loadedAccess() loadedAccess {
 	loaded := loadedAccess{
 		tokens:    s.access.authenticator.HasTokens(),
 		anonymous: s.access.authenticator.AcceptsAnonymous(),
-		revoked:   s.certificates.RevocationFile(),
+		revoked:   s.certificates.RevocationFile().List,
 	}
 	for url := range s.access.issuers.Health() {
 		loaded.issuers = append(loaded.issuers, url)
@@ -77,7 +77,7 @@ func revokesMore(path string, current *revocation.List) bool {
 	if err != nil {
 		return true
 	}
-	return slices.ContainsFunc(next.Entries(), func(entry revocation.Entry) bool { return !current.Covers(entry) })
+	return !current.CoversAll(next)
 }
 
 func dropsName(current, next []string) bool {
