@@ -21,17 +21,24 @@ import (
 const (
 	caFile     = "ca.crt"
 	peerCAFile = "peer-ca.crt"
+	etcdCAFile = "etcd-client-ca.crt"
 	tokensFile = "tokens.csv"
 	serverName = "server" // with .crt and .key
 	peerName   = "peer"   // likewise
 )
 
-// writeSecrets creates the token file, the authorities for clients and for peers, and each node's certificates.
+// writeSecrets creates the token file, the authorities for clients, etcd clients and peers, and each node's certificates.
 func (t *Testbed) writeSecrets() (err error) {
 	if t.clientCA, err = newAuthority("jepsen-ca"); err != nil {
 		return err
 	}
 	if t.peerCA, err = newAuthority("jepsen-peer-ca"); err != nil {
+		return err
+	}
+	if t.etcdCA, err = newAuthority("jepsen-etcd-client-ca"); err != nil {
+		return err
+	}
+	if err := replaceFile(filepath.Join(t.secrets(), etcdCAFile), t.etcdCA.pem); err != nil {
 		return err
 	}
 	return errors.Join(t.issueAll(), t.trustPeers(t.peerCA.pem), replaceFile(filepath.Join(t.secrets(), caFile), t.clientCA.pem),

@@ -19,7 +19,7 @@ func (t *Testbed) etcdFlags(node string) []string {
 		"--etcd-listen", t.net.addresses(node).etcd,
 		"--etcd-cert-file", own + ".crt",
 		"--etcd-key-file", own + ".key",
-		"--etcd-client-ca-file", filepath.Join(t.secrets(), caFile),
+		"--etcd-client-ca-file", filepath.Join(t.secrets(), etcdCAFile),
 		"--etcd-client-names", etcdClientName,
 		"--publish-identity=true", "--coordinated-leader-election=true", // an etcd port turns their defaults off; later flags win
 	}
@@ -27,7 +27,7 @@ func (t *Testbed) etcdFlags(node string) []string {
 
 // DialEtcd returns a TLS connection to a node's etcd port, over the link from the clients to the node. It needs Options.Etcd.
 func (t *Testbed) DialEtcd(ctx context.Context, node string) (net.Conn, error) {
-	c, err := newCertificate(x509.Certificate{Subject: pkix.Name{CommonName: etcdClientName}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}, t.clientCA)
+	c, err := newCertificate(x509.Certificate{Subject: pkix.Name{CommonName: etcdClientName}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}, t.etcdCA)
 	if err != nil {
 		return nil, err
 	}

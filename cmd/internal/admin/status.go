@@ -47,7 +47,7 @@ type NodeStatus struct {
 	Usage        Usage          `json:"usage,omitzero"`
 	Unusable     []UnusableFile `json:"unusableFiles,omitempty"`
 	Certificates []Certificate  `json:"certificates,omitempty"`
-	Overlaps     []Overlap      `json:"overlaps,omitempty"`
+	Overlaps     []Overlap      `json:"overlaps,omitempty"` // only from v0.7.0 and earlier; later versions reject such files
 	// ElectionTimeout is the node's --election-timeout.
 	ElectionTimeout time.Duration `json:"electionTimeout,omitempty"`
 	// ConfigFile is the node's --config, which may be relative to its working directory.

@@ -32,7 +32,7 @@ type Config struct {
 	MainEtcdCert, MainEtcdKey, MainEtcdCA File // for the client of a move; each is optional, but the key belongs to the certificate
 	FrontProxyCA                          File // authorities of front proxies
 	FrontProxyNamed                       bool // only listed names are front proxies, so users may have the same authority
-	SharedCA                              bool // users and etcd clients may name the file of PeerCA without a warning
+	SharedCA                              bool // users and etcd clients may name the file of PeerCA
 
 	Logger hclog.Logger
 }
@@ -57,8 +57,7 @@ type Keeper struct {
 	mainCA     *source[Authorities]     // nil if the system's authorities are used
 	frontProxy *source[Authorities]     // nil without a front proxy
 
-	overlaps atomic.Pointer[[]Overlap] // written by compareRoles
-	compared inUse                     // what overlaps was computed from; only compareRoles uses it
+	reviewed inUse // only logProblems uses it
 
 	warned map[string]time.Time // by certificate: when warn last logged it; only Run and TellExpiry use it
 	now    func() time.Time
@@ -75,24 +74,26 @@ type peerTrust struct {
 // reload a new one; Run logs it.
 func Open(config Config) (*Keeper, error) {
 	k := &Keeper{config: config, files: reload.New(config.Logger), warned: map[string]time.Time{}, now: time.Now}
-	k.server = k.addPair("server", config.Cert, config.Key)
+	k.server = k.addPair("server", config.Cert, config.Key, func(files *inUse, next *tls.Certificate) { files.server = next })
 	k.peer = &source[peerTrust]{name: "peer", files: []File{config.PeerCert, config.PeerKey, config.PeerCA}}
 	k.add(k.peer.part(k.parsePeer))
 	k.revoked = k.addRevocations(config.Revocations)
-	k.client = k.addAuthorities("client-ca", config.ClientCA, func(next *Authorities) error { return k.checkApart(next, k.frontProxy.value()) })
-	k.frontProxy = k.addAuthorities("requestheader-client-ca", config.FrontProxyCA, func(next *Authorities) error { return k.checkApart(k.client.value(), next) })
+	k.client = k.addAuthorities("client-ca", config.ClientCA, func(files *inUse, next *Authorities) { files.users = next })
+	k.frontProxy = k.addAuthorities("requestheader-client-ca", config.FrontProxyCA,
+		func(files *inUse, next *Authorities) { files.proxies = next })
 	if config.EtcdCert.Path != "" && config.EtcdKey.Path != "" && config.EtcdClientCA.Path != "" {
-		k.etcd = k.addPair("etcd", config.EtcdCert, config.EtcdKey)
-		k.etcdClient = k.addAuthorities("etcd-client-ca", config.EtcdClientCA, func(*Authorities) error { return nil })
+		k.etcd = k.addPair("etcd", config.EtcdCert, config.EtcdKey, func(files *inUse, next *tls.Certificate) { files.etcd = next })
+		k.etcdClient = k.addAuthorities("etcd-client-ca", config.EtcdClientCA,
+			func(files *inUse, next *Authorities) { files.etcdClients = next })
 	}
 	if config.MainEtcdCert.Path != "" && config.MainEtcdKey.Path != "" {
-		k.mainClient = k.addPair("move-etcd", config.MainEtcdCert, config.MainEtcdKey)
+		k.mainClient = k.addPair("move-etcd", config.MainEtcdCert, config.MainEtcdKey, func(*inUse, *tls.Certificate) {})
 	}
-	k.mainCA = k.addAuthorities("move-etcd-ca", config.MainEtcdCA, func(*Authorities) error { return nil })
+	k.mainCA = k.addAuthorities("move-etcd-ca", config.MainEtcdCA, func(files *inUse, next *Authorities) { files.mainEtcd = next })
 	if err := errors.Join(k.faults...); err != nil {
 		return nil, err
 	}
-	k.compareRoles()
+	k.logProblems()
 	return k, nil
 }
 
@@ -102,10 +103,24 @@ func (k *Keeper) Run(ctx context.Context) { k.files.Run(ctx, k.review) }
 // Reload makes Run reload changed files at once. It does not wait for that.
 func (k *Keeper) Reload() { k.files.Ask() }
 
-// review logs overlaps and expiries of the files in use.
+// review logs problems and expiries of the files in use.
 func (k *Keeper) review() {
-	k.compareRoles()
+	k.logProblems()
 	k.warn(k.now())
+}
+
+// logProblems logs the likely Problems if a file has changed.
+func (k *Keeper) logProblems() {
+	current := k.inUse()
+	if current == k.reviewed {
+		return
+	}
+	k.reviewed = current
+	for _, p := range k.Problems() {
+		if p.Likely {
+			k.config.Logger.Warn(printable.Line(p.Reason))
+		}
+	}
 }
 
 func (k *Keeper) add(part reload.Part) { k.faults = append(k.faults, k.files.Add(part)) }
@@ -117,12 +132,16 @@ func (k *Keeper) tell(a *Authorities) {
 	}
 }
 
-// addPair adds the source of a serving certificate. See timely about certificates that are not valid now.
-func (k *Keeper) addPair(name string, cert, key File) *source[tls.Certificate] {
+// addPair adds the source of a serving certificate. See timely about certificates that are not valid now. set gives
+// a value its role, for checkApart.
+func (k *Keeper) addPair(name string, cert, key File, set func(*inUse, *tls.Certificate)) *source[tls.Certificate] {
 	s := &source[tls.Certificate]{name: name, files: []File{cert, key}}
 	k.add(s.part(func(read []reload.File) (*tls.Certificate, error) {
 		pair, err := parsePair(cert, key, read[0].Data, read[1].Data)
 		if err != nil {
+			return nil, err
+		}
+		if err := k.checkApart(func(files *inUse) { set(files, pair) }); err != nil {
 			return nil, err
 		}
 		return pair, k.timely(cert, pair, s.value())
@@ -130,8 +149,8 @@ func (k *Keeper) addPair(name string, cert, key File) *source[tls.Certificate] {
 	return s
 }
 
-// addAuthorities adds the source of authorities that must pass check. It returns nil if the file has no path.
-func (k *Keeper) addAuthorities(name string, file File, check func(*Authorities) error) *source[Authorities] {
+// addAuthorities adds the source of authorities, with set as in addPair. It returns nil if the file has no path.
+func (k *Keeper) addAuthorities(name string, file File, set func(*inUse, *Authorities)) *source[Authorities] {
 	if file.Path == "" {
 		return nil
 	}
@@ -141,7 +160,7 @@ func (k *Keeper) addAuthorities(name string, file File, check func(*Authorities)
 		if err != nil {
 			return nil, err
 		}
-		if err := check(next); err != nil {
+		if err := k.checkApart(func(files *inUse) { set(files, next) }); err != nil {
 			return nil, err
 		}
 		k.tell(next)
@@ -170,8 +189,12 @@ func (k *Keeper) parsePeer(read []reload.File) (*peerTrust, error) {
 			return nil, err
 		}
 	}
+	next := &peerTrust{pair, authorities}
+	if err := k.checkApart(func(files *inUse) { files.peer = next }); err != nil {
+		return nil, err
+	}
 	k.tell(authorities)
-	return &peerTrust{pair, authorities}, nil
+	return next, nil
 }
 
 // timely returns an error if next is not valid now and current is.

@@ -2,20 +2,9 @@ package certfile
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
-	"slices"
-
-	"github.com/leasehold/leasehold/cmd/internal/printable"
 )
-
-// Overlap is two files of authorities that do not keep their roles apart. The node works with them all the same.
-type Overlap struct {
-	Flags  [2]string
-	Reason string // with the remedy
-}
-
-// Overlaps returns the overlaps of the files in use.
-func (k *Keeper) Overlaps() []Overlap { return *k.overlaps.Load() }
 
 // inUse is the value of each source, nil where there is none. It is comparable: a reload gives a new pointer.
 type inUse struct {
@@ -24,74 +13,60 @@ type inUse struct {
 	users, proxies, etcdClients, mainEtcd *Authorities
 }
 
-// compareRoles finds the overlaps anew if a file has changed, and logs those that begin and end, and the likely Problems.
-func (k *Keeper) compareRoles() {
-	now := inUse{k.server.value(), k.etcd.value(), k.peer.value(), k.client.value(), k.frontProxy.value(), k.etcdClient.value(), k.mainCA.value()}
-	if now == k.compared {
-		return
-	}
-	k.compared = now
-	for _, p := range k.Problems() {
-		if p.Likely {
-			k.config.Logger.Warn(printable.Line(p.Reason))
-		}
-	}
-	var before []Overlap
-	next := k.findOverlaps(now)
-	if told := k.overlaps.Swap(&next); told != nil {
-		before = *told
-	}
-	for _, o := range next {
-		if !slices.Contains(before, o) {
-			k.config.Logger.Warn(printable.Line(o.Reason))
-		}
-	}
-	for _, o := range before {
-		if !slices.ContainsFunc(next, func(other Overlap) bool { return other.Flags == o.Flags }) {
-			k.config.Logger.Info("resolved: the CA files no longer trust the same certificates", "flags", o.Flags)
-		}
+func (k *Keeper) inUse() inUse {
+	return inUse{
+		server: k.server.value(), etcd: k.etcd.value(), peer: k.peer.value(),
+		users: k.client.value(), proxies: k.frontProxy.value(), etcdClients: k.etcdClient.value(), mainEtcd: k.mainCA.value(),
 	}
 }
 
-func (k *Keeper) findOverlaps(now inUse) []Overlap {
+// checkApart returns an error if, after change, a certificate for one role would also be valid for another. Each source calls it
+// before it takes a new value, so the files in use never overlap.
+func (k *Keeper) checkApart(change func(*inUse)) error {
+	next := k.inUse()
+	change(&next)
+	var peer peerTrust
+	if next.peer != nil {
+		peer = *next.peer
+	}
 	type role struct {
 		file        File
 		authorities *Authorities
 	}
-	users, peers := role{k.config.ClientCA, now.users}, role{k.config.PeerCA, now.peer.authorities}
-	proxies, etcd := role{k.config.FrontProxyCA, now.proxies}, role{k.config.EtcdClientCA, now.etcdClients}
+	users, peers := role{k.config.ClientCA, next.users}, role{k.config.PeerCA, peer.authorities}
+	proxies, etcd := role{k.config.FrontProxyCA, next.proxies}, role{k.config.EtcdClientCA, next.etcdClients}
 	// The node's own chains may show an intermediate that links two files and is in neither.
-	known := NewHierarchy(now.users.Certificates(), now.peer.authorities.certificates, now.proxies.Certificates(), now.etcdClients.Certificates(),
-		certificates(now.server), certificates(now.peer.pair), certificates(now.etcd))
+	known := NewHierarchy(next.users.Certificates(), peer.authorities.Certificates(), next.proxies.Certificates(),
+		next.etcdClients.Certificates(), certificates(next.server), certificates(peer.pair), certificates(next.etcd))
 
 	const (
 		ofNodes   = "give the nodes their own root CA"
 		ofProxies = "set --requestheader-allowed-names, or give the front proxy its own root CA"
 	)
-	var all []Overlap
+	shared := func(r role) bool { return k.config.SharedCA && r != proxies && r.file.Path == peers.file.Path }
+	var all []error
 	for _, pair := range []struct {
 		a, b         role
 		harm, remedy string
 		byName       bool // the names of the front proxies keep the two apart
 	}{
-		{users, peers, "a user can authenticate as a node, or a node as a user", ofNodes, false},
-		{proxies, peers, "a front proxy can authenticate as a node, or a node as a front proxy", ofNodes, false},
-		{etcd, peers, "an etcd client can authenticate as a node, or a node as an etcd client", ofNodes, false},
+		{users, peers, "a user could authenticate as a node, or a node as a user", ofNodes, false},
+		{proxies, peers, "a front proxy could authenticate as a node, or a node as a front proxy", ofNodes, false},
+		{etcd, peers, "an etcd client could authenticate as a node, or a node as an etcd client", ofNodes, false},
 		// --etcd-client-names guards the etcd port alone: at the API, every certificate counts with its groups.
-		{users, etcd, "an etcd client's certificate also works on the API port, and a user's certificate also works on the etcd port if --etcd-client-names lists that user", "give the etcd clients their own root CA", false},
-		{users, proxies, "users and front proxies cannot be distinguished", ofProxies, k.config.FrontProxyNamed},
-		{etcd, proxies, "etcd clients and front proxies cannot be distinguished", ofProxies, k.config.FrontProxyNamed},
+		{users, etcd, "an etcd client could authenticate as a user, with the groups in its certificate",
+			"give the etcd clients their own root CA", false},
+		{users, proxies, "users and front proxies could impersonate each other", ofProxies, k.config.FrontProxyNamed},
+		{etcd, proxies, "an etcd client could impersonate any user", ofProxies, k.config.FrontProxyNamed},
 	} {
-		shared := func(r role) bool { return k.config.SharedCA && r != proxies && r.file.Path == peers.file.Path }
-		if shared(pair.a) && shared(pair.b) {
+		if pair.byName || shared(pair.a) && shared(pair.b) {
 			continue
 		}
-		cause := known.Overlap(pair.a.file.String(), pair.a.authorities.Certificates(), pair.b.file.String(), pair.b.authorities.Certificates())
-		if cause != "" && !pair.byName {
-			all = append(all, Overlap{[2]string{pair.a.file.Flag, pair.b.file.Flag}, fmt.Sprintf(
-				"%s, so %s. If the two kinds of certificate have separate intermediate CAs, keep only the matching intermediate CA in each CA file. Otherwise, %s. Changed files are reloaded without a restart",
-				cause, pair.harm, pair.remedy)})
+		a, b := pair.a, pair.b
+		if cause := known.Overlap(a.file.String(), a.authorities.Certificates(), b.file.String(), b.authorities.Certificates()); cause != "" {
+			all = append(all, fmt.Errorf("the CA files overlap: %s, so %s. If the two kinds of certificate have separate intermediate CAs, "+
+				"keep only the matching intermediate CA in each CA file. Otherwise, %s", cause, pair.harm, pair.remedy))
 		}
 	}
-	return all
+	return errors.Join(all...)
 }

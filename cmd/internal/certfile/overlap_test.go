@@ -7,7 +7,6 @@ import (
 	"encoding/pem"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -51,7 +50,7 @@ func openRoles(t *testing.T, more map[string][]byte, chain []byte, named bool) (
 	return Open(config)
 }
 
-func TestEveryOverlapOfTwoRolesIsFound(t *testing.T) {
+func TestEveryOverlapOfTwoRolesIsRejected(t *testing.T) {
 	root, other := new(authority).below(t, "root"), new(authority).below(t, "other")
 	left, right := root.below(t, "left"), root.below(t, "right")
 	deep := left.below(t, "deep")
@@ -59,61 +58,46 @@ func TestEveryOverlapOfTwoRolesIsFound(t *testing.T) {
 	for name, c := range map[string]struct {
 		a, b, chain []byte
 		cause       string // "" if they are apart
-		direct      bool   // a holds an authority of b, or its signer
 	}{
-		"one authority":           {left.pem, left.pem, nil, `both contain the CA "CN=left"`, true},
-		"one key":                 {left.pem, other.certify(t, left), nil, `both contain the CA "CN=left"`, true},
-		"one root":                {slices.Concat(left.pem, root.pem), slices.Concat(root.pem, right.pem), nil, `both contain the CA "CN=root"`, true},
-		"root and intermediate":   {root.pem, left.pem, nil, `"CN=root", which is a parent CA of "CN=left"`, true},
-		"link in the own chain":   {root.pem, deep.pem, left.pem, `"CN=root", which is a parent CA of "CN=deep"`, false},
-		"a root signed by a root": {root.pem, other.pem, root.certify(t, other), `"CN=root", which is a parent CA of "CN=other"`, false},
-		"two intermediates":       {left.pem, right.pem, root.pem, "", false},
-		"cousins":                 {deep.pem, right.pem, slices.Concat(left.pem, root.pem), "", false},
-		"one name, two keys":      {new(authority).below(t, "root").pem, slices.Concat(left.pem, root.pem), nil, "", false},
+		"one authority":           {left.pem, left.pem, nil, `both contain the CA "CN=left"`},
+		"one key":                 {left.pem, other.certify(t, left), nil, `both contain the CA "CN=left"`},
+		"one root":                {slices.Concat(left.pem, root.pem), slices.Concat(root.pem, right.pem), nil, `both contain the CA "CN=root"`},
+		"root and intermediate":   {root.pem, left.pem, nil, `"CN=root", which is a parent CA of "CN=left"`},
+		"link in the own chain":   {root.pem, deep.pem, left.pem, `"CN=root", which is a parent CA of "CN=deep"`},
+		"a root signed by a root": {root.pem, other.pem, root.certify(t, other), `"CN=root", which is a parent CA of "CN=other"`},
+		"two intermediates":       {left.pem, right.pem, root.pem, ""},
+		"cousins":                 {deep.pem, right.pem, slices.Concat(left.pem, root.pem), ""},
+		"one name, two keys":      {new(authority).below(t, "root").pem, slices.Concat(left.pem, root.pem), nil, ""},
 	} {
 		for _, a := range roles {
 			for _, b := range slices.DeleteFunc(slices.Clone(roles), func(b string) bool { return b == a }) {
 				for _, named := range []bool{false, true} {
 					pair, about := []string{a, b}, []any{"%s: %s and %s, named %v", name, a, b, named}
-					keeper, err := openRoles(t, map[string][]byte{a: c.a, b: c.b}, c.chain, named)
-					if !named && c.direct && (a == "proxies" && b == "users" || a == "users" && b == "proxies" && strings.HasPrefix(c.cause, "both")) {
-						assert.ErrorContains(t, err, "--requestheader-allowed-names", about...)
-						continue
-					}
-					require.NoError(t, err, about...)
+					_, err := openRoles(t, map[string][]byte{a: c.a, b: c.b}, c.chain, named)
 					if c.cause == "" || named && slices.Contains(pair, "proxies") && !slices.Contains(pair, "peers") {
-						assert.Empty(t, keeper.Overlaps(), about...)
+						assert.NoError(t, err, about...)
 						continue
 					}
-					require.Len(t, keeper.Overlaps(), 1, about...)
-					assert.ElementsMatch(t, pair, keeper.Overlaps()[0].Flags, about...)
-					assert.Contains(t, keeper.Overlaps()[0].Reason, c.cause, about...)
+					for _, want := range []string{c.cause, "--" + a, "--" + b} {
+						assert.ErrorContains(t, err, want, about...)
+					}
 				}
 			}
 		}
 	}
 }
 
-func TestTheWarningOfAnOverlapFollowsTheFiles(t *testing.T) {
-	d := openDesk(t)
-	assert.Empty(t, d.Overlaps())
-
-	d.write(t, "peer-ca.crt", slices.Concat(d.own.pem, d.ca.pem))
-	d.settle()
-	assert.Len(t, d.Overlaps(), 1)
-	assert.Empty(t, d.Unusable())
-	d.writePair(t, "server", d.ca, "localhost", 100*day)
-	d.settle()
-	assert.Equal(t, 1, strings.Count(d.log.String(), "a user can authenticate as a node"))
-
-	_, err := Open(d.settings())
-	require.NoError(t, err)
-	assert.Equal(t, 2, strings.Count(d.log.String(), "a user can authenticate as a node"), "a start warns too")
-
-	d.write(t, "peer-ca.crt", d.own.pem)
-	d.reload()
-	assert.Empty(t, d.Overlaps())
-	assert.Contains(t, d.log.String(), "no longer trust the same certificates")
+func TestAReloadCannotMakeUsersPeers(t *testing.T) {
+	for _, changed := range []string{"ca.crt", "peer-ca.crt"} {
+		d := openDesk(t)
+		users, peers := d.Digests(), d.PeerDigest()
+		d.write(t, changed, slices.Concat(d.own.pem, d.ca.pem))
+		d.settle()
+		assert.Equal(t, users, d.Digests(), changed)
+		assert.Equal(t, peers, d.PeerDigest(), changed)
+		require.Len(t, d.Unusable(), 1, changed)
+		assert.Contains(t, d.Unusable()[0].Reason, "a user could authenticate as a node")
+	}
 }
 
 func TestAuthoritiesThatSignedEachOtherAreLevel(t *testing.T) {

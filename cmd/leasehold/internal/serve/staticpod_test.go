@@ -32,26 +32,24 @@ func TestFlagsOfTheStaticPodThatCannotWorkAreNamed(t *testing.T) {
 	}
 }
 
-func TestASharedCAMakesAdministratorsAndHidesOnlyItsOwnOverlaps(t *testing.T) {
+func TestASharedCAMakesAdministratorsAndAllowsOnlyItsOwnOverlaps(t *testing.T) {
 	t.Parallel()
-	for _, shared := range []bool{true, false} {
-		j := newJoined(t)
-		j.SharedCA, j.ClientCAFile, j.Etcd.ClientCAFile, j.RequestHeader.ClientCAFile = shared, j.PeerCAFile, j.PeerCAFile, j.PeerCAFile
-		keeper, err := openTrust(j.Config, j.log.logger())
-		require.NoError(t, err)
-		var overlaps [][2]string
-		for _, overlap := range keeper.Overlaps() {
-			overlaps = append(overlaps, overlap.Flags)
-		}
-		assert.Contains(t, overlaps, [2]string{"requestheader-client-ca-file", "peer-ca-file"})
-		assert.Len(t, overlaps, map[bool]int{true: 1, false: 4}[shared])
+	j := newJoined(t)
+	j.ClientCAFile, j.Etcd.ClientCAFile = j.PeerCAFile, j.PeerCAFile
+	_, err := openTrust(j.Config, j.log.logger())
+	assert.ErrorContains(t, err, "a user could authenticate as a node")
 
-		j.start()
-		code, _ := j.get(j.client("peer-ca", "healthcheck"), admin.StatusPath, "")
-		assert.Equal(t, map[bool]int{true: 200, false: 403}[shared], code)
-		code, _ = j.get(j.client("ca", "stranger"), admin.StatusPath, "")
-		assert.Equal(t, 401, code)
-	}
+	j.SharedCA = true
+	withProxies := j.Config
+	withProxies.RequestHeader.ClientCAFile = j.PeerCAFile
+	_, err = openTrust(withProxies, j.log.logger())
+	assert.ErrorContains(t, err, "a front proxy could authenticate as a node")
+
+	j.start()
+	code, _ := j.get(j.client("peer-ca", "healthcheck"), admin.StatusPath, "")
+	assert.Equal(t, 200, code)
+	code, _ = j.get(j.client("ca", "stranger"), admin.StatusPath, "")
+	assert.Equal(t, 401, code)
 }
 
 // usedEtcd has more keys than a response holds, and counts the reads.

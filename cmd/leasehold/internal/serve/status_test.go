@@ -16,23 +16,6 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest"
 )
 
-func TestTheStatusHasTheOverlapsOfAuthorities(t *testing.T) {
-	dir := t.TempDir()
-	program.MustRun(t, "pki", "init", "--dir", dir)
-	program.MustRun(t, "pki", "node", "--dir", dir, "--id", "node-1", "--name", "host1")
-	at := func(name string) string { return filepath.Join(dir, "node-1", name) }
-	config := Config{ID: "node-1", TLSCertFile: at("server.crt"), TLSKeyFile: at("server.key"), ClientCAFile: at("peer-ca.crt"), TLSMinVersion: "VersionTLS13",
-		PeerCertFile: at("peer.crt"), PeerKeyFile: at("peer.key"), PeerCAFile: at("peer-ca.crt")}
-	keeper, who, err := loadReloadableFiles(config, hclog.NewNullLogger())
-	require.NoError(t, err)
-	self, c := newStatusReporter(config, keeper, who), clustertest.New(t, 1, clustertest.Options{Memory: true})
-	self.node.Store(c.Node(1))
-	status, err := self.status()
-	require.NoError(t, err)
-	require.Len(t, status.Overlaps, 1)
-	assert.Equal(t, [2]string{"client-ca-file", "peer-ca-file"}, status.Overlaps[0].Flags)
-}
-
 func TestStatusAndCheckReportTheAPICertificateOnTheEtcdPort(t *testing.T) {
 	dir := t.TempDir()
 	program.MustRun(t, "pki", "init", "--dir", dir)

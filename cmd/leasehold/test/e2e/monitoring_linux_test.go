@@ -116,8 +116,9 @@ func startWatchedCluster(t *testing.T) *cluster {
 	c := newCluster(t, t.TempDir(), devtest.Ports(t))
 	mountInMemory(t, c.dir, "2g", 0)
 	c.size = 2
+	c.ours("pki", "init", "--dir", c.path("etcd"))
 	etcdAt := func(address string) []string {
-		return []string{"--etcd-listen", address, "--etcd-client-ca-file", c.path("ca.crt"), "--etcd-client-names", "apiserver", "--coordinated-leader-election",
+		return []string{"--etcd-listen", address, "--etcd-client-ca-file", c.path("etcd", "ca.crt"), "--etcd-client-names", "apiserver", "--coordinated-leader-election",
 			"--etcd-cert-file", c.path("node-1", "server.crt"), "--etcd-key-file", c.path("node-1", "server.key")}
 	}
 	c.start(etcdAt("127.0.0.1:0")...) // or the nodes' configurations would differ
@@ -131,7 +132,7 @@ func startWatchedCluster(t *testing.T) *cluster {
 
 func (c *cluster) renewThroughEtcdPort() {
 	c.t.Helper()
-	c.ours("pki", "user", "--dir", c.dir, "--user", "apiserver", "--group", "etcd", "--out", c.path("apiserver"))
+	c.ours("pki", "user", "--dir", c.path("etcd"), "--user", "apiserver", "--group", "etcd", "--out", c.path("apiserver"))
 	// bench writes its Lease before it measures, so the port gets calls however short the run is.
 	c.ours("bench", "--mode", "etcd-renew", "--workers", "1", "--leases", "1", "--warmup", "0s", "--duration", "1ms",
 		"--etcd-endpoints", "https://"+c.addressAt(watchedEtcdPort), "--etcd-cafile", c.path("ca.crt"),
