@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"sync"
@@ -98,7 +97,10 @@ func (s *Issuers) Authenticate(token string) (*auth.User, error) {
 			faults = append(faults, err)
 		}
 		if ok {
-			user := auth.NewUser(response.User.GetName(), response.User.GetUID(), response.User.GetGroups(), maps.Clone(response.User.GetExtra()))
+			user, err := userOf(one.config.ClaimMappings, response.User)
+			if err != nil {
+				return nil, err
+			}
 			s.known.Add(digest, known{user, time.Now().Add(knownTime)})
 			return user, nil
 		}

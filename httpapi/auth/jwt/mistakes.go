@@ -1,8 +1,6 @@
 package jwt
 
 import (
-	"fmt"
-
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/apiserver/pkg/apis/apiserver"
 
@@ -36,15 +34,4 @@ func prefix(of apiserver.PrefixedClaimOrExpression) string {
 		return ""
 	}
 	return *of.Prefix
-}
-
-// Warnings names the issuers whose tokens may put a user into the group system:masters, which may do everything.
-func (c *Config) Warnings() []string {
-	var found []string
-	for i, issuer := range c.JWT {
-		if groups := issuer.ClaimMappings.Groups; groups.Claim != "" && prefix(groups) == "" && len(issuer.UserValidationRules) == 0 {
-			found = append(found, fmt.Sprintf("jwt[%d]: the issuer %s can put any user into system:masters: give the groups a prefix, or add userValidationRules", i, issuer.Issuer.URL))
-		}
-	}
-	return found
 }

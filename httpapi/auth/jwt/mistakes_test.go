@@ -30,19 +30,6 @@ func TestPlaceholdersInAnAuthenticationConfigurationAreRefused(t *testing.T) {
 	}
 }
 
-func TestAnIssuerThatDecidesWhoIsMasterIsWarnedOf(t *testing.T) {
-	config, err := jwt.Parse([]byte(login), nil)
-	require.NoError(t, err)
-	assert.Empty(t, config.Warnings())
-	without := strings.ReplaceAll(login, `groups, prefix: "login:"`, `groups, prefix: ""`)
-	config, err = jwt.Parse([]byte(without), nil)
-	require.NoError(t, err)
-	assert.Equal(t, []string{"jwt[0]: the issuer https://login.example can put any user into system:masters: give the groups a prefix, or add userValidationRules"}, config.Warnings())
-	config, err = jwt.Parse([]byte(without+`  userValidationRules: [{expression: "!user.groups.exists(g, g.startsWith('system:'))"}]`), nil)
-	require.NoError(t, err)
-	assert.Empty(t, config.Warnings())
-}
-
 // TestKeysForOtherEndsDoNotCount reads a key set as issuers publish it, with keys for encryption and of newer types.
 func TestKeysForOtherEndsDoNotCount(t *testing.T) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -85,9 +85,6 @@ func (ac *accessControl) takeIssuers(config Config, file reload.File, keys map[s
 	if parsed.Anonymous != nil && config.AnonymousAuth {
 		return fmt.Errorf("%s: anonymous: %w", file.Path, errors.New("must not be set together with --anonymous-auth"))
 	}
-	for _, warning := range parsed.Warnings() {
-		ac.logger.Warn("a JWT issuer may grant more permissions than intended", "file", file.Path, "warning", warning)
-	}
 	if config.offline {
 		return nil
 	}
