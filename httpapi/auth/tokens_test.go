@@ -66,6 +66,13 @@ func TestATokenMayBeginWithAHash(t *testing.T) {
 
 }
 
+func TestANameMayContainAHashThatIsNoComment(t *testing.T) {
+	tokens, _, err := ReadTokens([]byte("a,https://issuer#alice,1,C#\nb, \"build #2\",\n"))
+	require.NoError(t, err)
+	assert.Equal(t, &User{Name: "https://issuer#alice", UID: "1", Groups: []string{"C#", Authenticated}}, tokens.user("a"))
+	assert.Equal(t, "build #2", tokens.user("b").Name)
+}
+
 func TestGroupsWithoutQuotesAreWarnedOf(t *testing.T) {
 	tokens, warnings, err := ReadTokens([]byte("a,alice,1,\"ops,dev\",other data\nsecret,bob,2,ops,dev\n"))
 	require.NoError(t, err)
@@ -95,6 +102,11 @@ func TestTokenFileFaultsNameTheLineAndNotTheToken(t *testing.T) {
 		"header without groups": {"token,user,uid,comment", "line 1: looks like a header row"},
 		"unknown header":        {"secret,user,uid", "line 1: looks like a header row"},
 		"placeholder as token":  {"${secret},bob,2", "line 1: the token is a placeholder"},
+		"shell variable":        {"$BOOTSTRAP_TOKEN,bob,2", "line 1: the token is a placeholder"},
+		"comment before groups": {"secret,bob,2 #,system:masters", "line 1: column 3 contains #"},
+		"comment without blank": {"secret,bob,2#,system:masters", "line 1: column 3 contains #"},
+		"comment after groups":  {"secret,bob,2,ops # until March", "line 1: column 4 contains #"},
+		"comment among groups":  {`secret,bob,2,"ops,#dev,system:masters"`, "line 1: column 4 contains #"},
 		"placeholder as user":   {"secret,${USER},2", "line 1: column 2 contains a placeholder"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -108,7 +120,7 @@ func TestTokenFileFaultsNameTheLineAndNotTheToken(t *testing.T) {
 
 // TestWhatACSVWriterWritesIsRead draws fields with commas, quotes and letters beyond ASCII.
 func TestWhatACSVWriterWritesIsRead(t *testing.T) {
-	name := rapid.StringMatching(`[a-zé#:;'",-][a-zé#:;'", -]{0,6}[a-zé#:;'",-]`)
+	name := rapid.StringMatching(`[a-zé:;'",-][a-zé:;'", -]{0,6}[a-zé:;'",-]`)
 	rapid.Check(t, func(t *rapid.T) {
 		var file strings.Builder
 		writer := csv.NewWriter(&file)

@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+
+	"github.com/leasehold/leasehold/cmd/internal/printable"
 )
 
 // inUse is the value of each source, nil where there is none. It is comparable: a reload gives a new pointer.
@@ -65,7 +67,7 @@ func (k *Keeper) checkApart(change func(*inUse)) error {
 		a, b := pair.a, pair.b
 		if cause := known.Overlap(a.file.String(), a.authorities.Certificates(), b.file.String(), b.authorities.Certificates()); cause != "" {
 			all = append(all, fmt.Errorf("the CA files overlap: %s, so %s. If the two kinds of certificate have separate intermediate CAs, "+
-				"keep only the matching intermediate CA in each CA file. Otherwise, %s", cause, pair.harm, pair.remedy))
+				"keep only the matching intermediate CA in each CA file. Otherwise, %s", printable.Line(cause), pair.harm, pair.remedy))
 		}
 	}
 	return errors.Join(all...)

@@ -109,7 +109,7 @@ func TestAuthoritiesThatSignedEachOtherAreLevel(t *testing.T) {
 
 func TestWarningsEscapeTheNamesInCertificates(t *testing.T) {
 	d := openDesk(t)
-	leaf, _ := d.ca.sign(t, &x509.Certificate{Subject: pkix.Name{CommonName: "x\u009b2J"}})
+	leaf, _ := d.own.sign(t, &x509.Certificate{Subject: pkix.Name{CommonName: "x\u009b2J"}})
 	d.write(t, "peer-ca.crt", slices.Concat(d.own.pem, leaf))
 	d.settle()
 	assert.Contains(t, d.log.String(), `CN=x\u009b2J is not a CA`)

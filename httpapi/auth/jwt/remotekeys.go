@@ -203,16 +203,27 @@ func (r *remoteKeys) fetch(client *http.Client) (*keySet, error) {
 	return known, nil
 }
 
+// OpenID Connect Discovery 1.0, section 3, requires HTTPS. Without it, anyone on the path could supply keys.
+var errNotHTTPS = errors.New("the keys of an issuer must be fetched over HTTPS")
+
 func (r *remoteKeys) get(client *http.Client, url string, into any) (http.Header, error) {
 	request, err := http.NewRequestWithContext(r.lifetime, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
+	}
+	if request.URL.Scheme != "https" {
+		return nil, fmt.Errorf("%q: %w", url, errNotHTTPS)
 	}
 	response, err := client.Do(request)
 	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()
+	for hop := response; hop != nil; hop = hop.Request.Response {
+		if hop.Request.URL.Scheme != "https" {
+			return nil, fmt.Errorf("%q redirects to %q: %w", url, hop.Request.URL, errNotHTTPS)
+		}
+	}
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxDocument))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", url, err)

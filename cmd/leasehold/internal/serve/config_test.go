@@ -171,3 +171,7 @@ func TestFaultsNameTheLineOrVariableThatTheValueComesFrom(t *testing.T) {
 	assert.ErrorContains(t, err, "--max-in-flight (LEASEHOLD_MAX_IN_FLIGHT): must be at least 1, got 0")
 	assert.ErrorContains(t, err, "--backup-retain: must be at least 1, got 0")
 }
+
+func TestAMissingCertificateNamesTheCommandThatCreatesIt(t *testing.T) {
+	assert.ErrorContains(t, new(Config).Validate(), `"leasehold init" creates the certificates`)
+}

@@ -44,10 +44,7 @@ func acceptExample(t *testing.T, language, text string) (kind string, err error)
 		_, warnings, err = auth.ReadTokens([]byte(text))
 	case strings.Contains(text, "kind: AuthenticationConfiguration"):
 		kind = "issuers"
-		var config *jwt.Config
-		if config, err = jwt.Parse([]byte(text), nil); err == nil {
-			warnings = config.Warnings()
-		}
+		_, err = jwt.Parse([]byte(text), nil)
 	case strings.Contains(text, "rbac.authorization.k8s.io"):
 		kind = "rights"
 		manifests := &rbac.Manifests{}

@@ -49,8 +49,10 @@ func (c *Config) keepsAccess(key string, next *Config, loaded loadedAccess) bool
 		})
 	case "revocation-file":
 		return next.RevocationFile != "" && revokesMore(next.RevocationFile, loaded.revoked)
-	case "client-ca-file", "etcd-client-ca-file", "requestheader-client-ca-file", "rbac-path", "authorization-kubeconfig":
+	case "client-ca-file", "etcd-client-ca-file", "requestheader-client-ca-file", "authorization-kubeconfig":
 		return c.files()[key] != ""
+	case "rbac-path": // even the first manifests can replace built-in roles
+		return true
 	case "etcd-client-names":
 		return dropsName(c.Etcd.ClientNames, next.Etcd.ClientNames)
 	case "requestheader-allowed-names": // an empty list allows all names

@@ -30,6 +30,7 @@ func TestAPendingKeyIsPendingAccessOnlyIfItsRunningValueMayGrantMore(t *testing.
 		{current: "authorization-kubeconfig: a", want: "authorization-kubeconfig"},
 		{next: "authorization-kubeconfig: a"},
 		{current: "rbac-path: a", next: "rbac-path: b", want: "rbac-path"},
+		{next: "rbac-path: a", want: "rbac-path"},
 		{current: "peer-ca-file: a", next: "peer-ca-file: b", want: "peer-ca-file"},
 		{next: "token-auth-file: a\nauthentication-config: b\njwks-file: https://a=c"},
 		{current: "token-auth-file: a\nauthentication-config: b\njwks-file: https://a=c"},

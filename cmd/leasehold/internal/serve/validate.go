@@ -98,7 +98,9 @@ func (c *Config) validateAPI(found *faults) {
 	if u, err := url.Parse(c.advertisedURL()); err != nil || u.Scheme != "https" || u.Host == "" {
 		found.add("advertise-url", "%q is not an https URL", c.advertisedURL())
 	}
-	found.required("tls-cert-file", c.TLSCertFile)
+	if c.TLSCertFile == "" {
+		found.add("tls-cert-file", `is required; "leasehold init" creates the certificates and a configuration file, and "leasehold dev" needs neither`)
+	}
 	found.required("tls-private-key-file", c.TLSKeyFile)
 	if _, err := certfile.MinVersion(c.TLSMinVersion); err != nil {
 		found.add("tls-min-version", "%w", err)
