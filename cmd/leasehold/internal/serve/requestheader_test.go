@@ -43,7 +43,7 @@ func TestOneAuthorityForUsersAndProxiesNeedsNames(t *testing.T) {
 	require.NoError(t, err)
 	j.RequestHeader.Names = nil
 	_, err = openTrust(j.Config, hclog.NewNullLogger())
-	assert.ErrorContains(t, err, "Set --requestheader-allowed-names")
+	assert.ErrorContains(t, err, "set --requestheader-allowed-names")
 }
 
 func TestAggregatorIsToldOnlyOfTheGroupOfLeases(t *testing.T) {
