@@ -83,7 +83,7 @@ func (s *site) operate() {
 	s.run("leasehold kubeconfig --user alice --group system:masters; mv alice.kubeconfig laptop; kubectl --kubeconfig laptop get leases")
 	s.run("(kubectl --kubeconfig laptop get leases --watch || :; echo ended) >watch.log 2>&1 &")
 	s.await("cat watch.log", "direct")
-	s.follow("access.md", "Revoke a certificate")
+	s.follow("certificates.md", "Revoke a certificate")
 	s.checkRejected("laptop", threeHosts...)
 	s.await("cat watch.log", "ended")
 	s.follow("certificates.md", "Renew certificates")

@@ -85,7 +85,7 @@ func (s *site) losePKI() {
 func (s *site) workWithGit() {
 	const page = "settings.md"
 	s.run("git config --global user.name Ann; git config --global user.email ann@example.org; git init --quiet --bare origin.git")
-	s.run(s.blocks("../reference/manual-setup.md", "Keep pki in git")[0].Text + "git -C pki remote add origin ~/origin.git; git -C pki push --set-upstream origin HEAD")
+	s.run(s.blocks("settings.md", "Keep pki in git")[0].Text + "git -C pki remote add origin ~/origin.git; git -C pki push --set-upstream origin HEAD")
 	assert.Empty(s.t, s.run("git -C pki grep -l -e 'PRIVATE KEY' -e client-key-data || test $? = 1"))
 	job := "export REPOSITORY=file://$HOME/origin.git KUBECONFIG=~/admin.kubeconfig; cd $(mktemp -d)\n" + s.blocks(page, "Deliver from git")[0].Text
 	const push = "git -C pki add --all; git -C pki commit --message change; git -C pki push\n"

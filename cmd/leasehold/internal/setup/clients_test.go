@@ -128,7 +128,7 @@ func TestRotationIssuesNoCertificateUnlessANodeConfirmsTheRevocations(t *testing
 	assert.Equal(t, before, filesHere(t))
 }
 
-func TestChangeOfTheMembersNamesTheClientsThatDependOnTheirNewFiles(t *testing.T) {
+func TestChangeOfTheMembersListsTheFilesWhoseServersChange(t *testing.T) {
 	t.Chdir(t.TempDir())
 	run(t, "init a b c")
 	run(t, "kubeconfig --user early --lock job")
@@ -140,17 +140,17 @@ func TestChangeOfTheMembersNamesTheClientsThatDependOnTheirNewFiles(t *testing.T
 		}
 		return found
 	}
-	const listed, exposed = `copy (\w+)\S* `, `copies of (\w+).kubeconfig that were made before node n4 was added contain only 1 of the 3 members. Clients with those copies cannot fail over`
+	const listed = `copy (\w+)\S* `
 	assert.Equal(t, []string{"admin", "early"}, names(listed, messages(t, "init --join d e")))
 	run(t, "kubeconfig --user late --lock job")
-	assert.NotContains(t, messages(t, "init --remove n1"), "cannot fail over")
+	run(t, "init --remove n1")
 	out := messages(t, "init --remove n2")
 	assert.Equal(t, []string{"admin", "early", "late"}, names(listed, out))
-	assert.Equal(t, []string{"admin", "early"}, names(exposed, out))
 	assert.Contains(t, out, "marked node n2 (on b) as retired")
 	assert.NotContains(t, out, "wrote")
 	servers, _, _ := viewOf(t, "early")
 	assert.Equal(t, map[string]string{"cluster": "c:7443", "node-3": "c:7443", "node-4": "d:7443", "node-5": "e:7443"}, servers)
+	assert.Empty(t, names(listed, messages(t, "init --replace d d")), "the new node has the same name")
 }
 
 func TestChangeOfTheMembersKeepsTheUsersEditsOfAKubeconfig(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -31,7 +32,7 @@ Certificates expire after one year by default. To renew them, run these in the
 directory where you ran "leasehold init":
 
   leasehold pki renew                        all nodes
-  leasehold pki renew --clients all clients that are due for renewal
+  leasehold pki renew --clients              the clients that are due
   leasehold kubeconfig --user NAME --force   one client`,
 		Example: `  # Renew the certificates of all nodes
   leasehold pki renew
@@ -114,10 +115,14 @@ func tell(cmd *cobra.Command, o *fileset.Set, dir string) error {
 	if err := pkidir.CheckNotRevoked(o, dir); err != nil {
 		return err
 	}
-	if err := pkidir.WriteAndRecord(o, dir, cmd.ErrOrStderr()); err != nil {
+	named := slices.Clone(o.Files)
+	if err := pkidir.IgnoreSecrets(o, dir, false); err != nil {
 		return err
 	}
-	for _, file := range o.Files {
+	if err := pkidir.WriteAndRecord(o, dir); err != nil {
+		return err
+	}
+	for _, file := range named {
 		fmt.Fprintln(cmd.OutOrStdout(), file.Path)
 	}
 	return nil

@@ -57,7 +57,7 @@ func modes(t *testing.T, dir string) {
 		case path == dir:
 		case entry.IsDir():
 			assert.Equal(t, fs.FileMode(0o700), info.Mode().Perm(), path)
-		case filepath.Ext(path) == ".crt":
+		case filepath.Ext(path) == ".crt", entry.Name() == ".gitignore":
 			assert.Equal(t, fs.FileMode(0o644), info.Mode(), path)
 		default:
 			assert.Equal(t, fs.FileMode(0o600), info.Mode(), path)

@@ -48,9 +48,6 @@ current settings, permissions and certificates. The command does not contact the
 hosts. Use it for hosts without ssh: copy each bundle to its host, and run
 "leasehold config install" there.
 
-The command also writes the script deliver.sh in --dir. The script passes its
-arguments to "leasehold config deliver", and then runs "leasehold status".
-
 To rewrite only some bundles, name them as arguments.`,
 		Example: `  # Write the bundles of all hosts
   leasehold config bundle`,
@@ -64,17 +61,20 @@ func configDeliverCommand(check bundle.Checker) *cobra.Command {
 	d := pkidir.Delivery{Validate: check}
 	command := &cobra.Command{
 		Use:   "deliver [BUNDLE]...",
-		Short: "Validate and install the configuration on all hosts",
-		Long: `Copy the configuration in --dir to all hosts, over scp and ssh. The command
-checks the change on every host, prints it, and then installs it on one host at
-a time. A host counts as updated only after it confirms that it has the new
-files.
+		Short: "Make the hosts and the members match the pki directory",
+		Long: `Compare --dir with the hosts and the members of its cluster, and do what is
+missing. The command checks the change on every host, over scp and ssh, prints
+it, and then installs it on one host at a time. It starts the nodes that
+"leasehold init" has added, and removes those that it has retired. After
+"leasehold config adopt", it first imports the edits made on the hosts.
 
-If you have changed the list of nodes with "leasehold init", this command also
-starts the new nodes and removes the old ones. After "leasehold config adopt",
-it imports the edits made on the hosts.
+It exits with 0 only if every host has confirmed its files, the members are the
+nodes in --dir, and the cluster serves. To check that, it needs the CA's key, or
+else admin.kubeconfig or an administrator's kubeconfig in KUBECONFIG. It always
+takes the servers and the CA from --dir.
 
-To update only one host, pass its BUNDLE, such as host1.tar.
+If you pass a BUNDLE, such as host1.tar, the command only updates that host. It
+then starts no node, and changes no member.
 
 If any host rejects the change, no host gets it, except for new certificate
 revocations. If a host is unreachable, the others still get the whole change. In
@@ -89,7 +89,8 @@ permission.`,
   # Undo the revocation of alice, after deleting its lines in pki/revoked.txt
   leasehold config deliver --unrevoke alice`,
 		RunE: func(cmd *cobra.Command, files []string) error {
-			return d.Run(cmd.Context(), files, cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr())
+			d.In, d.Stdout, d.Stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
+			return d.Run(cmd.Context(), files)
 		},
 	}
 	flags := command.Flags()
@@ -97,10 +98,9 @@ permission.`,
 	flags.BoolVar(&d.DryRun, "dry-run", false, "only check what would change on the hosts; exit with 0 if nothing would change, 3 if something would, and 4 if anyone would lose a permission")
 	flags.BoolVar(&d.Yes, "yes", false, "do not ask for confirmation if the change removes a permission")
 	flags.StringArrayVar(&d.Unrevoke, "unrevoke", nil, "user, node ID or certificate fingerprint that this command is allowed to remove from the hosts' revocation lists")
-	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host; checking the new files on a host may take 3 times as long, and installing them 12 times as long")
+	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host; checking the new files on a host may take 3 times as long, starting new nodes 6 times, and installing the files 12 times")
 	flags.StringVar(&d.Only, "only", "", `set to "certificates" to install only the nodes' renewed certificates; they are then installed on each host that accepts them, even if another host rejects them`)
-	flags.StringVar(&d.Remove, "remove", "", "ID of a node to remove from the cluster; cluster.yaml must mark it as retired (used by the scripts that \"leasehold init\" writes)")
-	flags.StringArrayVar(&d.Add, "add", nil, "ID of a new node to install and start after the other nodes are updated (used by the scripts that \"leasehold init\" writes)")
+	flags.BoolVar(&d.ClientsUpdated, "clients-updated", false, "confirm that all clients have their current files, so that the command may remove the last node that their earlier files name")
 	return command
 }
 
@@ -113,9 +113,9 @@ func configAdoptCommand(check bundle.Checker) *cobra.Command {
 were edited on the hosts. Run it after any edit on a host. If v0.4.0 or earlier
 created the cluster, also run it once after upgrading.
 
-Without arguments, the command only schedules the import, by writing deliver.sh
-in --dir. The next "leasehold config deliver" then fetches each host's files,
-imports them, and delivers the result. To cancel the import, delete deliver.sh.
+Without arguments, the command only requests the import. The next "leasehold
+config deliver" then fetches each host's files, imports them, and delivers the
+result. To cancel the import, delete pending/adoption in --dir.
 
 If a majority of the hosts have the same value for a setting, it becomes the
 shared value. Other values become per-node overrides. Nothing is imported if

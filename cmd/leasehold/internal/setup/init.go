@@ -27,17 +27,18 @@ By default, each host needs sudo and the leasehold package (.deb or .rpm). With
 the node. A node listens for clients on PORT (default 7443) and for its peers on
 PORT+100. USER is the ssh user.
 
-To change the membership, run one of these in the same directory, and then
-"leasehold config deliver". NODE is a node ID or a host:
+To change the membership, run these in the same directory, as often as needed,
+and then "leasehold config deliver". NODE is a node ID or a host:
 
   leasehold init --join HOST                  add a node
-  leasehold init --join HOST --replace NODE replace NODE with a new node on HOST
-  leasehold init --remove NODE                remove a node
+  leasehold init --join HOST --replace NODE   replace NODE with a new node
+  leasehold init --remove NODE                remove a node, or undo --join
+  leasehold init --keep NODE                  undo --remove
 
 A majority of the nodes must be running; otherwise see "leasehold recover". init
 rewrites the kubeconfigs and lists those to copy to the clients. "leasehold
-config deliver" revokes a removed node's certificates. In a single-node cluster,
---replace prints how to restore a backup.
+config deliver" revokes a removed node's certificates. If the only node of a
+cluster is down, --replace prints how to restore a backup.
 
 If pki/ is lost and has no backup, rerun init with --adopt and its original
 --dir, --name, --no-package and --kubeadm. List only the hosts that are up.
@@ -61,8 +62,9 @@ keys. Afterwards, replace the CAs with "leasehold pki rotate start --lost-keys".
 	flags.BoolVar(&i.NoPackage, "no-package", false, "configure the nodes to run in any directory; the hosts then do not need the .deb or .rpm package, systemd or root")
 	flags.BoolVar(&i.Join, "join", false, "add the hosts to the existing cluster in --dir")
 	flags.BoolVar(&i.Adopt, "adopt", false, "rebuild a lost pki directory from the hosts of a running cluster")
-	flags.StringVar(&i.Replace, "replace", "", "ID or host of an existing node to replace with the new HOST; implies --join")
-	flags.StringVar(&i.Remove, "remove", "", "ID or host of a node to remove; its certificates are revoked")
+	settings.List(flags, &i.Replace, "replace", "ID or host of one existing node to replace with the new HOST; implies --join")
+	settings.List(flags, &i.Remove, "remove", "ID or host of a node to remove; its certificates are revoked. This also undoes --join")
+	settings.List(flags, &i.Keep, "keep", "ID or host of a node whose removal to undo, before a delivery has removed it")
 	registerAuthorities(&i.Place, flags)
 	flags.IntVar(&i.Place.Days, "days", ca.CertificateDays, "validity of the node and admin certificates, in days")
 	return command

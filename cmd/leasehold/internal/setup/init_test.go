@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -165,7 +166,7 @@ func TestInitRefusesBadInputAndWritesNothing(t *testing.T) {
 func TestInitWarnsOfSizesThatWasteANode(t *testing.T) {
 	for hosts, warned := range map[string]bool{"a": true, "a b": true, "a b c": false, "a b c d": true, "a b c d e": false} {
 		t.Chdir(t.TempDir())
-		assert.Equal(t, warned, strings.Contains(program.Messages(t, strings.Fields("init "+hosts)...), "warning"), hosts)
+		assert.Equal(t, warned, regexp.MustCompile("fewer than 3 nodes|use an odd number").MatchString(messages(t, "init "+hosts)), hosts)
 	}
 }
 
@@ -181,7 +182,7 @@ func TestInitNeverReplacesAFileOrSharesAuthoritiesBetweenClusters(t *testing.T) 
 	for line, want := range map[string]string{
 		"a b c": "already belongs to a cluster", "d e f": "already belongs to a cluster", "d --dir byhand": "already belongs to a cluster",
 		"d --dir second": "admin.kubeconfig", "a --join": "use --replace n1", "a:8443 --join": "use --replace n1",
-		"d --replace n9": "which lists n1 (a:7443), n2", "d --replace=": "is not in", "d e --replace n1": "exactly one host", "b --replace n1": "already node n2",
+		"d --replace n9": "which lists n1 (a:7443), n2", "d --replace=": "exactly one node", "d e --replace n1": "and one host", "b --replace n1": "already node n2",
 	} {
 		_, err := program.Run(t, strings.Fields("init "+line)...)
 		require.ErrorContains(t, err, want)

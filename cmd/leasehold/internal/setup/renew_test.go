@@ -24,7 +24,7 @@ func TestRenewReplacesEveryCertificateOfANodeAndNoConfiguration(t *testing.T) {
 		run(t, "init a b c --kubeadm=k --name lb --days 30")
 		before, _ := unpack(t, "b.tar")
 		admin := certificateAt(t, adminFile)
-		assert.Contains(t, run(t, "pki renew"), "config deliver a-renewed.tar b-renewed.tar c-renewed.tar\n")
+		assert.Equal(t, "leasehold config deliver\n", run(t, "pki renew"))
 		assert.NotEqual(t, admin.SerialNumber, certificateAt(t, adminFile).SerialNumber)
 
 		staged := func(name string) bool { return strings.HasPrefix(name, "leasehold/.staged/") }
@@ -63,7 +63,7 @@ func TestANewControlPlaneHostGetsItsProxyBeforeTheJoinAndItsNodeAfterIt(t *testi
 	t.Chdir(t.TempDir())
 	run(t, "pki init --dir k/etcd")
 	run(t, "init a b c --kubeadm=k")
-	assert.Regexp(t, `(?s)config deliver --add n4 [^\n]*d.tar\n# Now run kubeadm join[^\n]*\n[^\n]*apiserver-etcd-client[^\n]*--now leasehold'\n`, run(t, "init --join d"))
+	assert.Regexp(t, `config deliver d.tar\n.*--now leasehold-etcd-proxy'\n# Now run kubeadm join.*\nleasehold config deliver\n`, run(t, "init --join d"))
 	files, _ := unpack(t, "d.tar")
 	assert.Contains(t, files, "leasehold-proxy/etcd-proxy.env")
 	assert.Contains(t, files, "leasehold/etcd/server.crt")

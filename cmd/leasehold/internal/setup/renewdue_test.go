@@ -40,7 +40,7 @@ func age(t *testing.T, dir, path string, left int) {
 		require.NoError(t, err)
 		out.Put(path, data, 0o600)
 	}
-	require.NoError(t, pkidir.WriteAndRecord(&out, dir, t.Output()))
+	require.NoError(t, pkidir.WriteAndRecord(&out, dir))
 }
 
 func certificateAt(t *testing.T, path string) *x509.Certificate {

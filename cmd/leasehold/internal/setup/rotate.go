@@ -25,8 +25,9 @@ After each phase, copy the files that it lists to the clients, and run
 A client that you miss keeps working, and "finish" fails until every user that
 the nodes have seen with the old CA has used the new one or is revoked.
 
-Once "finish" is delivered, run it again and deliver the result, to remove the
-old CA from the files of clients and proxies.
+Once the nodes have "finish", its delivery removes the old CA from the files of
+clients and proxies, and lists the files to copy. If you install the bundles
+yourself, run "finish" a second time for that.
 
 A client's new certificate has the same name, groups and expiry date. Revoked
 certificates are not replaced.

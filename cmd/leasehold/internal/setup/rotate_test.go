@@ -49,3 +49,20 @@ func TestRotationDoesNotDropACAThatWasAddedToANode(t *testing.T) {
 		run(t, "pki rotate finish")
 	})
 }
+
+func TestRenewalsAndNewNodesFollowThePhaseOfARotation(t *testing.T) {
+	t.Chdir(t.TempDir())
+	run(t, "init a")
+	old := fileData(t, "pki/ca.crt")
+	for _, command := range []string{"pki rotate start --force", "pki rotate switch --force", "pki renew", "init --join b", "pki node --id n1 --force"} {
+		run(t, command)
+	}
+	assert.True(t, bundle.Trusts(old, fileData(t, "pki/n1/server.crt")))
+	assert.True(t, bundle.Trusts(old, fileData(t, "pki/n2/server.crt")))
+
+	run(t, "pki rotate finish --force")
+	run(t, "init --join c")
+	assert.False(t, bundle.Trusts(old, fileData(t, "pki/n3/server.crt")))
+	assert.NotContains(t, string(fileData(t, "pki/n3/ca.crt")), string(old), "the old CA grants access")
+	assert.Contains(t, string(fileData(t, "pki/n3/server-ca.crt")), string(old), "the proxy does not trust the other nodes")
+}

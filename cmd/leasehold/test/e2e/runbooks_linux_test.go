@@ -250,7 +250,7 @@ func TestRunbookChangesSettingsAdoptsAnEditAndRevokesACertificate(t *testing.T) 
 	o.run("rm alice.kubeconfig; leasehold pki user --user alice")
 	o.makeDue("pki/users/alice")
 	o.run("cp -a pki outdated; rm -r outdated/issued")
-	o.follow("access.md", "Revoke a certificate")
+	o.follow("certificates.md", "Revoke a certificate")
 	o.run("mv admin.kubeconfig admin") // a backup has only the directory
 	for _, command := range []string{"bundle n2", "rotate start"} {
 		out, _ = o.try("leasehold pki " + command + " --dir outdated")

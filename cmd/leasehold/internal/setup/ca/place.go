@@ -64,7 +64,11 @@ func (p *Place) Peers(clients *Authority) (*Authority, error) {
 
 // AddNode adds the files of a node in dir to out.
 func (p *Place) AddNode(out *fileset.Set, dir string, server, peer x509.Certificate, trusted *Separation) error {
-	if err := p.AddPair(out, filepath.Join(dir, "server"), server, trusted.Users.By); err != nil {
+	servers, err := p.Servers(trusted.Users.By)
+	if err != nil {
+		return err
+	}
+	if err := p.AddPair(out, filepath.Join(dir, "server"), server, servers); err != nil {
 		return err
 	}
 	if err := p.AddPair(out, filepath.Join(dir, "peer"), peer, trusted.Peers.By); err != nil {

@@ -29,18 +29,15 @@ type Options struct {
 	DryRun, Yes bool
 	Only        string        // as for config install
 	Unrevoke    []string      // likewise
-	Remove      string        // ID of a node that leaves the cluster between the check and the installation
 	Timeout     time.Duration // for a connection; the other limits are multiples
 }
 
 // Cluster is what a delivery needs besides the hosts.
 type Cluster interface {
-	// Check returns an error if no host may get more than revocations.
-	Check(ctx context.Context) error
-	// Remove takes a node out of the cluster, if it is a member.
-	Remove(ctx context.Context, id string) error
-	// Responds reports whether a node responds to this machine or to the leader.
-	Responds(ctx context.Context, id string) bool
+	// Check returns an error if no host may get more than revocations. It has the reports of the hosts that were reached, by node ID.
+	Check(reports map[string]*preview.Report) error
+	// Remove takes a node out of the cluster. It may ask only the named nodes, whose hosts have accepted their bundles.
+	Remove(ctx context.Context, id string, through []string) error
 	// Issued reports whether a valid certificate has a user or a group.
 	Issued(subject rbacv1.Subject) bool
 }
@@ -49,16 +46,21 @@ type Cluster interface {
 type Delivery struct {
 	Options
 	Hosts   []*Host // new ones last
+	Remove  string  // ID of a node that leaves the cluster between the check and the installation, or ""
 	Cluster Cluster
 	In      io.Reader // on a terminal, for passwords and the confirmation
 	Out     io.Writer
 
 	terminal *terminal // nil if the delivery is unattended
+	vetoed   error     // the result of Cluster.Check
 	blocked  error     // why the hosts get only revocations
-	removed  bool
+	removal  string    // what has happened to the node in Remove, "" if nothing
 }
 
-// Run returns nil only if every host that may be running has its bundle. A dry run returns a preview.Verdict.
+// MissedError means that the change was accepted and made, but some hosts could not be reached.
+type MissedError struct{ error }
+
+// Run returns nil only if every host has its bundle. A dry run returns a preview.Verdict.
 func (d *Delivery) Run(ctx context.Context) error {
 	d.terminal = openTerminal(d.In)
 	defer d.terminal.close()
@@ -67,17 +69,21 @@ func (d *Delivery) Run(ctx context.Context) error {
 			h.close()
 		}
 	}()
+	reports := map[string]*preview.Report{}
 	for _, h := range d.Hosts {
-		if h.check(ctx, d); ctx.Err() != nil || h.interrupted() {
+		h.check(ctx, d)
+		if ctx.Err() != nil || h.interrupted() {
 			return d.interruption()
+		}
+		if h.report != nil {
+			reports[h.ID] = h.report
 		}
 	}
 	d.show()
-	d.blocked = errors.Join(d.Cluster.Check(ctx), d.rejection())
+	d.vetoed = d.Cluster.Check(reports)
+	d.blocked = errors.Join(d.vetoed, d.rejection())
 	missed := d.ids(func(h *Host) bool { return h.err != nil })
 	switch {
-	case ctx.Err() != nil:
-		return d.interruption()
 	case d.DryRun && d.blocked != nil:
 		return fmt.Errorf("dry run: %w", d.blocked)
 	case d.DryRun && len(missed) > 0:
@@ -87,9 +93,9 @@ func (d *Delivery) Run(ctx context.Context) error {
 	}
 	if d.blocked == nil && !d.confirm(ctx) {
 		d.blocked = errDeclined
-	} else if d.mayRemove(ctx) {
-		err := d.Cluster.Remove(ctx, d.Remove)
-		d.removed, d.blocked = err == nil, errors.Join(d.blocked, err)
+	}
+	if d.blocked == nil && d.Remove != "" {
+		d.blocked = d.remove(ctx)
 	}
 	for _, h := range d.Hosts {
 		if ctx.Err() == nil {
@@ -99,7 +105,7 @@ func (d *Delivery) Run(ctx context.Context) error {
 			return d.interruption()
 		}
 	}
-	return d.result(ctx)
+	return d.result()
 }
 
 // revokeMeanwhile gives the new revocations to the other hosts while one keeps the delivery waiting. ssh has no timeout for a host that has
@@ -115,12 +121,14 @@ func (d *Delivery) revokeMeanwhile(ctx context.Context) {
 	}
 }
 
-// rejection returns an error unless the hosts accept the change. One that cannot be reached has no say, unless it is new.
+// rejection returns an error unless the hosts accept the change. One that cannot be reached has no say, unless the change depends on it.
 func (d *Delivery) rejection() error {
+	existing := d.ids(func(h *Host) bool { return !h.New })
+	reached := d.ids((*Host).reachedMember)
 	rejecting := d.ids((*Host).rejects)
-	missing := d.ids(func(h *Host) bool { return h.New && h.err != nil })
+	missing := d.ids(func(h *Host) bool { return h.Required && h.err != nil })
 	switch {
-	case !slices.ContainsFunc(d.Hosts, (*Host).reachedMember) && slices.ContainsFunc(d.Hosts, func(h *Host) bool { return !h.New }):
+	case len(reached) == 0 && len(existing) > 0:
 		return errors.New("failed to validate the change: the check could not run on any of the cluster's existing hosts")
 	case len(rejecting) > 0 && d.Only == "":
 		return fmt.Errorf("the bundle was rejected by %s", strings.Join(rejecting, ", "))
@@ -132,12 +140,24 @@ func (d *Delivery) rejection() error {
 	return nil
 }
 
-// mayRemove treats a removal as a revocation, unless that would take a working node away without its replacement.
-func (d *Delivery) mayRemove(ctx context.Context) bool {
-	if d.Remove == "" || !slices.ContainsFunc(d.Hosts, (*Host).reachedMember) {
-		return false
+// remove takes the node out of the cluster. Only the hosts can tell that the bundles are from their own cluster's current directory.
+func (d *Delivery) remove(ctx context.Context) error {
+	through := d.ids((*Host).reachedMember)
+	voters := d.ids(func(h *Host) bool { return h.Voter })
+	accepting := d.ids(func(h *Host) bool { return h.Voter && h.reachedMember() })
+	if 2*len(accepting) <= len(voters) { // a minority may have missed the deliveries of a newer copy
+		return fmt.Errorf("removing %s requires a majority of the other voters' hosts to check the change", d.Remove)
 	}
-	return d.blocked == nil || !d.adds() || !d.Cluster.Responds(ctx, d.Remove)
+	d.removal = "may have been removed from the cluster"
+	if err := d.Cluster.Remove(ctx, d.Remove, through); err != nil {
+		if ctx.Err() == nil { // the error tells the outcome
+			d.removal = ""
+		}
+		return fmt.Errorf("failed to remove %s: %w", d.Remove, err)
+	}
+	d.removal = "is removed from the cluster"
+	fmt.Fprintf(d.Out, "%s: no longer a member of the cluster\n", d.Remove)
+	return nil
 }
 
 // install gives a host as much of its bundle as it may have.
@@ -152,27 +172,22 @@ func (d *Delivery) install(ctx context.Context, h *Host) {
 		if h.failed() && d.Only == "" {
 			d.blocked = fmt.Errorf("the installation failed on %s", h.ID)
 		}
-	case onlyRevokes && !h.rejects() && !h.New && !errors.Is(d.blocked, errDeclined):
+	case onlyRevokes && !h.rejects() && !h.New && d.vetoed == nil && d.Remove == "" && !errors.Is(d.blocked, errDeclined):
 		h.answer(ctx, d, answerInstall)
-	case h.New && !h.report.Revokes:
-	case d.removed:
-		h.answer(ctx, d, answerRevokeRemoved)
 	case h.report.Revokes && !h.revoked:
 		h.answer(ctx, d, answerRevoke)
 	}
 }
 
-func (d *Delivery) result(ctx context.Context) error {
+func (d *Delivery) result() error {
 	var missed, causes []string
 	for _, h := range d.Hosts {
-		switch {
-		case h.installed:
-		case d.blocked == nil && d.removed && d.adds() && h.down && !d.Cluster.Responds(ctx, h.ID): // hosts are often lost together
-			fmt.Fprintf(d.Out, "NOT UPDATED: %s, which is down. If its host comes back, run `leasehold config deliver` again.\n", h.ID)
-		default:
-			if missed = append(missed, h.ID); h.cause() != "" && !isTerminal(d.Out) { // cron mails only standard error
-				causes = append(causes, "\nNOT UPDATED: "+h.ID+": "+printable.Lines(h.cause()))
-			}
+		if h.installed {
+			continue
+		}
+		missed = append(missed, h.ID)
+		if h.cause() != "" && !isTerminal(d.Out) { // cron mails only standard error
+			causes = append(causes, "\nNOT UPDATED: "+h.ID+": "+printable.Lines(h.cause()))
 		}
 	}
 	if len(missed) == 0 {
@@ -183,25 +198,27 @@ func (d *Delivery) result(ctx context.Context) error {
 		remedy = "Correct the change, and repeat this command."
 	}
 	fmt.Fprintf(d.Out, "NOT UPDATED: %s. %s\n", strings.Join(missed, " "), remedy)
-	if d.Remove != "" && !d.removed {
-		causes = append(causes, "\nNOT UPDATED: "+d.Remove+": this node was not removed from the cluster. Until you finish or undo its removal, it may keep accepting the newly revoked certificates")
-	}
 	if d.blocked != nil {
 		return fmt.Errorf("%w; %s%s", d.blocked, d.progress(), strings.Join(causes, ""))
 	}
-	return errors.New(d.progress() + strings.Join(causes, ""))
+	return &MissedError{errors.New(d.progress() + strings.Join(causes, ""))}
 }
 
 func (d *Delivery) interruption() error {
+	return Interruption(d.progress())
+}
+
+// Interruption returns the error for Ctrl-C. progress says what has changed so far.
+func Interruption(progress string) error {
 	const exitInterrupted = 130 // as a shell reports SIGINT
-	return &process.ExitError{Code: exitInterrupted, Message: "interrupted; " + d.progress() + "; repeat this command to continue"}
+	return &process.ExitError{Code: exitInterrupted, Message: "interrupted; " + progress + "; repeat this command to continue"}
 }
 
 // progress says what has changed so far.
 func (d *Delivery) progress() string {
 	var parts []string
-	if d.removed {
-		parts = append(parts, d.Remove+" is removed from the cluster")
+	if d.removal != "" {
+		parts = append(parts, d.Remove+" "+d.removal)
 	}
 	for _, state := range []struct {
 		text string
@@ -282,10 +299,6 @@ func (d *Delivery) confirm(ctx context.Context) bool {
 		question = printable.Lines(strings.Join(slices.Compact(slices.Sorted(slices.Values(losses))), "\n")) + "\n" + question
 	}
 	return slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(d.terminal.ask(ctx, question))))
-}
-
-func (d *Delivery) adds() bool {
-	return slices.ContainsFunc(d.Hosts, func(h *Host) bool { return h.New })
 }
 
 func (d *Delivery) reports() (all []*preview.Report) {

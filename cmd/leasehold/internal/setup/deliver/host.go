@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,21 +20,26 @@ import (
 // Host is the host of one node.
 type Host struct {
 	ID      string
-	Bundle  string    // a file in the working directory, whose name needs no quotes
+	Bundle  string    // path of a local file, whose base name needs no quotes
 	Created time.Time // of the bundle
 	Digest  string    // of the files to install; see preview.Report
 	Login   string    // for ssh; "" if the node runs in the working directory
 	Home    string    // its home directory, for scp
-	Sudo    bool
-	New     bool // it joins the cluster
-	Reuses  bool // it is the host of the node that is removed
+	Program string    // the shell words that run leasehold there
+	Sudo    bool      // Program may ask for a password
+
+	Voter    bool   // its node is a voting member
+	New      bool   // its node is started
+	Required bool   // no host gets the change unless this one has checked it
+	Replaces string // ID of a retired node whose place it takes on this host, or ""
 	// Shell commands that run around the installation. Each may be "".
 	Before, After string
+
+	PendingAccess []string // set by the installation; see preview.Report
 
 	session   *session        // nil before the check
 	report    *preview.Report // nil if the host has not checked its bundle
 	err       error           // of scp, ssh or the commands on the host
-	down      bool            // ssh got no response
 	keeps     bool            // the bundle stays on the host
 	busy      bool            // check or answer is waiting for it
 	answered  bool
@@ -40,11 +47,13 @@ type Host struct {
 	installed bool // it has confirmed the bundle
 }
 
+// Installed reports whether the host has confirmed its bundle, and After has succeeded.
+func (h *Host) Installed() bool { return h.installed }
+
 // The lines that tell a waiting session what to do. Any other ends it.
 const (
-	answerInstall       = "install"
-	answerRevoke        = "revoke"
-	answerRevokeRemoved = "revoke-removed"
+	answerInstall = "install"
+	answerRevoke  = "revoke"
 )
 
 // The time limits, in multiples of Options.Timeout. On a terminal, ssh may ask for a password during the login.
@@ -54,57 +63,64 @@ const (
 	loginLimit   = 12
 )
 
-// script returns the commands of a session. It takes the bundle out of the way of other deliveries, and sends an empty frame and one with
-// the report. After each answer, it sends another report or exits. It leaves the bundle, which contains keys, only on a host that has
-// rejected it, for config install --force.
-func (h *Host) script(o Options, terminal bool) string {
-	sudo, flags, removed := "", "", ""
-	if h.Sudo {
-		sudo = "sudo "
-	}
-	input := " </dev/null" // with log_input, sudo would leave a pipe non-blocking
-	if terminal && h.Sudo {
-		input = "" // sudo then stops its command if the user interrupts the session
-	}
-	for _, name := range o.Unrevoke {
-		flags += " --unrevoke=" + printable.ShellWord(name)
-	}
-	if o.Only != "" {
-		flags += " --only " + printable.ShellWord(o.Only)
-	}
-	if o.Remove != "" && (!h.New || h.Reuses) {
-		removed = " --removed " + o.Remove
-	}
-	whole := func(command string) string {
-		if h.Before != "" {
-			command = "{ " + h.Before + "; } && " + command
-		}
-		return strings.TrimSuffix(command+" && "+h.After, " && ")
-	}
-	install := sudo + "leasehold config install"
-	report := func(flags string) string { return "report " + install + " --dry-run -o json" + flags + " $b" }
-	revoke := func(flags string) string {
-		return install + " --only revocations" + flags + " $b && " + report(" --only revocations"+flags)
-	}
-	checked := whole(install+flags+" $b") + " && " + report(flags)
-	if !h.New && o.Only == "" { // the host may have been edited since the check
-		checked += " || { code=$?; test $code != 1 || " + install + " --only revocations $b; exit $code; }"
-	}
-	take := "mv"
-	if h.Login == "" {
-		take = "cp"
-	}
-	return strings.Join([]string{
-		fmt.Sprintf(`keep= b=%s.$$; trap "test \$? = 1 || test \"\$keep\" && mv $b %[1]s 2>/dev/null; rm -f $b" EXIT`, h.Bundle),
-		fmt.Sprintf(`trap "exit 130" HUP INT PIPE TERM; %s %s $b; stty -echo 2>/dev/null; printf "\036\036"`, take, h.Bundle),
-		`report() { printf "\036%s\036" "$("$@" 2>&1` + input + `)"; }`, report(flags + removed),
-		fmt.Sprintf("while read -r answer keep; do case $answer in %s) %s;; %s) %s;; %s) %s;; *) exit 0;; esac%s || exit; done",
-			answerInstall, checked, answerRevoke, revoke(""), answerRevokeRemoved, revoke(removed), input),
-	}, "; ")
+// prelude starts each session. It sends an empty frame, and defines report, which sends the output of a command as a frame.
+func (h *Host) prelude(d *Delivery) string {
+	return `trap "exit 130" HUP INT PIPE TERM; stty -echo 2>/dev/null; printf "\036\036"; ` +
+		`report() { printf "\036%s\036" "$("$@" 2>&1` + h.input(d) + `)"; }`
 }
 
-// noResponse matches the errors of OpenSSH for a host that is off or gone.
-var noResponse = regexp.MustCompile(`connect to host .*(timed out|No route to host|Host is down|Host is unreachable)|Could not resolve hostname`)
+// input returns the redirection for the commands of a session.
+func (h *Host) input(d *Delivery) string {
+	if d.terminal != nil && h.Sudo {
+		return "" // sudo then stops its command if the user interrupts the session
+	}
+	return " </dev/null" // with log_input, sudo would leave a pipe non-blocking
+}
+
+// script returns the commands of a session. It takes the bundle out of the way of other deliveries, and sends a frame with the report.
+// After each answer, it sends another report or exits. It leaves the bundle, which contains keys, only on a host that has rejected it, for
+// config install --force.
+func (h *Host) script(d *Delivery) string {
+	flags, removed := "", ""
+	for _, name := range d.Unrevoke {
+		flags += " --unrevoke=" + printable.ShellWord(name)
+	}
+	if d.Only != "" {
+		flags += " --only " + printable.ShellWord(d.Only)
+	}
+	switch {
+	case h.Replaces != "":
+		removed = " --removed " + printable.ShellWord(h.Replaces)
+	case d.Remove != "" && !h.New:
+		removed = " --removed " + printable.ShellWord(d.Remove)
+	}
+	install := func(flags string) string { return h.Program + " config install" + flags + ` "$b"` }
+	report := func(flags string) string { return "report " + install(" --dry-run -o json"+flags) }
+	const onlyRevocations = " --only revocations"
+
+	whole := fmt.Sprintf("{ %s || (code=$?; test $code = %d || exit $code); }", install(flags), preview.ExitKeepsAccess) // the report tells that too
+	if h.Before != "" {
+		whole = "{ " + h.Before + "; } && " + whole
+	}
+	if h.After != "" {
+		whole += " && { " + h.After + "; }"
+	}
+	whole += " && " + report(flags)
+	if !h.New && d.Only == "" { // the host may have been edited since the check
+		whole += " || { code=$?; test $code != 1 || " + install(onlyRevocations) + "; exit $code; }"
+	}
+	take := "b=" + printable.ShellWord(h.Bundle)
+	if h.Login != "" {
+		take = fmt.Sprintf(`keep= b=%s.$$; trap "test \$? = 1 || test \"\$keep\" && mv $b %[1]s 2>/dev/null; rm -f $b" EXIT; mv %[1]s $b`,
+			filepath.Base(h.Bundle))
+	}
+	revoke := install(onlyRevocations) + " && " + report(onlyRevocations)
+	return strings.Join([]string{
+		take, h.prelude(d), report(flags + removed),
+		fmt.Sprintf("while read -r answer keep; do case $answer in %s) %s;; %s) %s;; *) exit 0;; esac%s || exit; done",
+			answerInstall, whole, answerRevoke, revoke, h.input(d)),
+	}, "; ")
+}
 
 // unknownUsage matches the errors of a leasehold binary that lacks a command or a flag.
 var unknownUsage = regexp.MustCompile(`leasehold: unknown (command|flag)`)
@@ -119,30 +135,18 @@ func (h *Host) check(ctx context.Context, d *Delivery) {
 	}
 	h.busy = true
 	defer func() { h.busy = false }()
-	command, login := []string{"sh", "-c", h.script(d.Options, d.terminal != nil)}, checkLimit*d.Timeout
 	if d.terminal != nil {
-		login = loginLimit * d.Timeout
 		fmt.Fprintln(d.terminal.out, "checking", h.ID, "on", cmp.Or(h.Login, "this machine")) // a password prompt does not name its host
 	}
 	if h.Login != "" {
-		seconds := max(1, int(d.Timeout.Seconds()))
-		options := []string{"-o", fmt.Sprint("ConnectTimeout=", seconds), "-o", fmt.Sprint("ServerAliveInterval=", max(1, seconds/3)), "-o", "LogLevel=ERROR"}
-		h.session = start(ctx, d, append(append([]string{"scp"}, options...), h.Bundle, h.Home)...)
-		if h.err = h.session.finish(ctx, login); h.err != nil {
-			h.down = noResponse.MatchString(h.session.printed)
+		h.session = start(ctx, d, slices.Concat([]string{"scp"}, d.sshOptions(), []string{h.Bundle, h.Home})...)
+		h.err = h.session.finish(ctx, d.loginTimeout())
+		if h.err != nil {
 			return
 		}
-		if options = append(options, "-T"); h.Sudo && d.terminal != nil { // sudo may ask for a password
-			options = append(options, "-tt", "-o", "EscapeChar=none")
-		}
-		command = append(append([]string{"ssh"}, options...), h.Login, "sh -c "+printable.ShellWord(command[2])) // whatever the login shell is
-	}
-	h.session = start(ctx, d, command...)
-	if _, h.err = h.session.frame(ctx, login); h.err != nil {
-		return
 	}
 	var text string
-	text, h.err = h.session.frame(ctx, checkLimit*d.Timeout)
+	text, h.err = h.open(ctx, d, h.script(d))
 	if h.err != nil {
 		return
 	}
@@ -158,6 +162,35 @@ func (h *Host) check(ctx context.Context, d *Delivery) {
 		h.report = report
 		h.keeps = h.rejects() && !d.DryRun
 	}
+}
+
+// open starts a session with a script that begins with prelude, and returns its first report.
+func (h *Host) open(ctx context.Context, d *Delivery, script string) (string, error) {
+	command := []string{"sh", "-c", script}
+	if h.Login != "" {
+		command = slices.Concat([]string{"ssh"}, d.sshOptions(), []string{"-T"})
+		if h.Sudo && d.terminal != nil { // sudo may ask for a password
+			command = append(command, "-tt", "-o", "EscapeChar=none")
+		}
+		command = append(command, h.Login, "sh -c "+printable.ShellWord(script)) // whatever the login shell is
+	}
+	h.session = start(ctx, d, command...)
+	if _, err := h.session.frame(ctx, d.loginTimeout()); err != nil {
+		return "", err
+	}
+	return h.session.frame(ctx, checkLimit*d.Timeout)
+}
+
+func (d *Delivery) sshOptions() []string {
+	seconds := max(1, int(d.Timeout.Seconds()))
+	return []string{"-o", fmt.Sprint("ConnectTimeout=", seconds), "-o", fmt.Sprint("ServerAliveInterval=", max(1, seconds/3)), "-o", "LogLevel=ERROR"}
+}
+
+func (d *Delivery) loginTimeout() time.Duration {
+	if d.terminal != nil {
+		return loginLimit * d.Timeout
+	}
+	return checkLimit * d.Timeout
 }
 
 // parseReport returns nil if the text has none.
@@ -181,6 +214,9 @@ func (h *Host) answer(ctx context.Context, d *Delivery, answer string) {
 	}
 	if h.err, h.busy = err, false; err != nil && !h.failed() && !h.interrupted() && ctx.Err() == nil {
 		fmt.Fprintf(d.Out, "%s: %v\n", h.ID, err)
+	}
+	if whole && err == nil {
+		h.PendingAccess = parseReport(text).PendingAccess
 	}
 	h.installed, h.revoked = whole && err == nil, h.revoked || !whole && err == nil
 }

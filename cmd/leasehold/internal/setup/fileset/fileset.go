@@ -35,6 +35,9 @@ type File struct {
 	mode fs.FileMode
 }
 
+// Secret reports whether only its owner may read a new file.
+func (f File) Secret() bool { return f.mode&0o044 == 0 }
+
 // Add adds a new file. Without Force, it replaces none.
 func (o *Set) Add(path string, data []byte, mode fs.FileMode) {
 	o.Files = append(o.Files, File{path, data, mode})

@@ -50,10 +50,11 @@ func TestMistakenRevocationChangesNothing(t *testing.T) {
 		s.refuses("pki revoke "+args, message)
 	}
 	s.run("init --remove n3")
-	s.refuses("init --join d --replace n3", "and run: mv pki/cluster.yaml.previous pki/cluster.yaml")
-	s.sh("rm pki/cluster.yaml.previous")
-	s.refuses("init --remove n3", "already marked as retired in pki/cluster.yaml. Do one of the following, and then run `leasehold config deliver`:\n  - to remove the node, run `leasehold cluster remove n3")
-	s.refuses("init --remove n2 d", "one node at a time")
+	s.refuses("init --join d --replace n3", "already marked as retired")
+	s.refuses("init --join d --replace n1 --replace n2", "exactly one node")
+	s.refuses("init --remove n2 d", "repeat the flag for each node")
+	s.refuses("init --remove n1 --remove n2", "the only node")
+	s.refuses("init --remove n2 --keep b", "both name the node n2")
 	s.refuses("pki node --id n3 --force", "already be revoked")
 }
 

@@ -132,7 +132,7 @@ func (i *installer) actualPaths(node service) (actual map[string]string, faults 
 	actual = map[string]string{}
 	for key, file := range i.settings.Paths() {
 		path, name := i.resolve(file), i.home.Name(i.home.Relative(file))
-		if dir := bundle.OutputDir(key, file); bundle.IsOutput(key) && i.home.Packaged() && leadsInto(volatile, dir) {
+		if dir := bundle.OutputDir(key, file); bundle.IsOutput(key) && i.isVolatile(dir) {
 			faults = append(faults, node.fault(key, fmt.Errorf("systemd or a reboot deletes %s; use a permanent directory", dir)))
 			continue
 		}
@@ -161,6 +161,17 @@ func (i *installer) actualPaths(node service) (actual map[string]string, faults 
 		actual[file] = path
 	}
 	return actual, faults
+}
+
+// isVolatile reports whether a reboot empties a directory of the settings. Without the package, a node may lie in such a place as a whole,
+// as for a test.
+func (i *installer) isVolatile(dir string) bool {
+	if i.home.Packaged() || filepath.IsAbs(dir) {
+		return leadsInto(volatile, dir)
+	}
+	home, _ := filepath.Abs(i.path(string(i.home))) // it fails only without a working directory
+	target, _ := filepath.Abs(i.resolve(dir))
+	return leadsInto(volatile, target) && !leadsInto(volatile, home)
 }
 
 // systemdDirs are given to the node's user at each start of leasehold.service.

@@ -117,3 +117,14 @@ func TestPreviewShowsWhoGainsAndLosesWhat(t *testing.T) {
 		s.sh("rm -r pki; mv saved pki")
 	}
 }
+
+func TestNodeWithoutThePackageSavesBackupsAndUsesNoVolatileDirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	s := site{t}
+	s.run("init --no-package 127.0.0.1")
+	s.sh("tar -xf 127.0.0.1.tar")
+	assert.Contains(t, s.sh("cat leasehold-n1/serve.yaml"), "backup-dir: leasehold-n1/backups\n")
+	s.add("pki/config/serve.yaml", "backup-dir: /dev/shm/backups")
+	s.run("config bundle")
+	s.refuses("config install 127.0.0.1.bundle", "a reboot deletes /dev/shm/backups")
+}

@@ -37,10 +37,10 @@ func TestHostIsUpdatedOnlyIfItConfirms(t *testing.T) {
 	for name, fault := range faults {
 		s.sh(`rm -rf b b.log; cp -a installed b; printf '%s\n' "$0" >b.ssh; printf '%s\n' "$1" >b.sudo`, fault[0], fault[1])
 		s.run("config bundle")
-		assert.Contains(t, s.script(1), "NOT UPDATED: n2: ", name)
+		assert.Contains(t, s.delivery(1), "NOT UPDATED: n2: ", name)
 	}
 	s.sh(`rm -r b b.ssh b.sudo; cp -a installed b`)
-	s.script(0)
+	s.delivery(0)
 	assert.NoFileExists(t, "b/etc/leasehold/rights/team.yaml")
 }
 
@@ -49,11 +49,11 @@ func TestPartOfABundleNeedsAConfirmationToo(t *testing.T) {
 	s := newConnectedSite(t)
 	s.add("b.sudo", "case $* in *--dry-run*) ;; *) exit 0;; esac")
 	s.run("pki renew")
-	assert.Contains(t, s.script(1, "--only", "certificates"), "NOT UPDATED: n2.")
+	assert.Contains(t, s.delivery(1, "--only", "certificates"), "NOT UPDATED: n2.")
 	s.run("pki revoke --user alice --force")
 	s.edit("a", "serve.yaml", "log-level: debug")
 	s.add("pki/config/rights/team.yaml", binding("app"))
-	assert.Contains(t, s.script(1), "only the revocations are installed on n1, n3;")
+	assert.Contains(t, s.delivery(1), "only the revocations are installed on n1, n3;")
 }
 
 func TestReportWithAProblemConfirmsNoPartOfABundle(t *testing.T) {
@@ -61,7 +61,17 @@ func TestReportWithAProblemConfirmsNoPartOfABundle(t *testing.T) {
 	s := newConnectedSite(t)
 	s.add("b.sudo", nthSudo(3, `"$@" --root "$HOST_ROOT" | sed 's/^{/{"problems":["unreadable"],/'; exit`))
 	s.run("pki renew")
-	assert.Contains(t, s.script(1, "--only", "certificates"), "NOT UPDATED: n2.")
+	assert.Contains(t, s.delivery(1, "--only", "certificates"), "NOT UPDATED: n2.")
+}
+
+func TestAccessThatRemainsUntilARestartFailsTheDeliveryAfterAllHostsAreUpdated(t *testing.T) {
+	skip.Slow(t)
+	s := newConnectedSite(t)
+	s.add("pki/config/rights/team.yaml", binding("app"))
+	s.add("a.sudo", nthSudo(2, `"$@" --root "$HOST_ROOT"; exit 5`))
+	s.add("a.sudo", nthSudo(3, `"$@" --root "$HOST_ROOT" | sed 's/^{/{"pendingAccess":["anonymous-auth"],/'; exit`))
+	assert.Contains(t, s.delivery(5), "access by the previous anonymous-auth remains on n1")
+	assert.FileExists(t, "c/etc/leasehold/rights/team.yaml")
 }
 
 func TestCommandsOnAHostCannotTakeTheSessionsInput(t *testing.T) {
@@ -70,7 +80,7 @@ func TestCommandsOnAHostCannotTakeTheSessionsInput(t *testing.T) {
 	s.run("kubeconfig --user alice")
 	s.run("pki revoke --user alice")
 	s.add("b.sudo", "cat >/dev/null")
-	s.script(0)
+	s.delivery(0)
 	assert.True(t, s.revokes("b", "alice"))
 }
 
@@ -81,7 +91,7 @@ func TestStandardErrorNamesTheHostsThatFailedAndWhy(t *testing.T) {
 	s.add("b.ssh", poweredOff)
 	s.run("pki node --id n3 --name extra --out c/etc/leasehold --force")
 	assert.Regexp(t, `(?s)NOT UPDATED: n2: .*Connection timed out.*NOT UPDATED: n3: .*is not a renewal`,
-		s.sh("! sh pki/deliver.sh --only certificates 2>&1 >/dev/null"))
+		s.sh("! leasehold config deliver --only certificates 2>&1 >/dev/null"))
 }
 
 // Each host waits until the last one has the revocation, so the delivery succeeds only if that one does not wait for them.
@@ -100,7 +110,7 @@ func TestHostsThatHangDoNotDelayARevocationAndMayStillFinish(t *testing.T) {
 		for file, text := range files {
 			s.add(file, text)
 		}
-		s.script(0, "--timeout", "2s")
+		s.delivery(0, "--timeout", "2s")
 		assert.True(t, s.revokes("a", "alice"), name)
 	}
 }

@@ -19,34 +19,34 @@ func TestOneRejectionKeepsTheChangeButNotTheRevocationsFromAllHosts(t *testing.T
 	s.sh("mkdir -p c/srv/audit")
 	s.run("config bundle")
 	before := s.installed()
-	assert.Regexp(t, `(?s)On n3:\n  REJECTED: .*audit-log-path: .* is not a regular file.*no host was changed`, s.script(1))
+	assert.Regexp(t, `(?s)On n3:\n  REJECTED: .*audit-log-path: .* is not a regular file.*no host was changed`, s.delivery(1))
 	assert.Equal(t, before, s.installed())
 	assert.Equal(t, "c/c.bundle\n", s.sh("ls ?/*.bundle"), "only the host that may need --force keeps its bundle")
 
 	s.edit("b", "serve.yaml", "log-level: [")
 	s.run("pki revoke --user alice")
-	assert.Contains(t, s.script(1), "only the revocations are installed on n1, n2, n3")
+	assert.Contains(t, s.delivery(1), "only the revocations are installed on n1, n2, n3")
 	for _, host := range []string{"a", "b", "c"} {
 		assert.True(t, s.revokes(host, "alice"), host)
 		assert.NotContains(t, s.read(host, "serve.yaml"), "audit")
 	}
 
 	s.sh("rmdir c/srv/audit; sed '$d' b/etc/leasehold/serve.yaml >fixed; mv fixed b/etc/leasehold/serve.yaml")
-	assert.Contains(t, s.script(0), "n3: RESTART NEEDED for audit-log-path")
-	assert.Empty(t, s.sh("find . -name '*.bundle' -o -name deliver.sh"))
+	assert.Contains(t, s.delivery(0), "n3: RESTART NEEDED for audit-log-path")
+	assert.Empty(t, s.sh("find . -name '*.bundle'"))
 }
 
-func TestHostThatIsDownOrHangsFailsTheScriptAfterTheOthersHaveTheChange(t *testing.T) {
+func TestHostThatIsDownOrHangsFailsTheDeliveryAfterTheOthersHaveTheChange(t *testing.T) {
 	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.add("pki/config/rights/team.yaml", binding("app"))
 	s.run("config bundle")
 	s.add("a.ssh", poweredOff)
 	s.add("b.sudo", "exec sleep 60")
-	assert.Regexp(t, `(?s)On n2:\n  not checked: ssh: no response.*NOT UPDATED: n1 n2\.`, s.script(1, "--timeout", "1s"))
+	assert.Regexp(t, `(?s)On n2:\n  not checked: ssh: no response.*NOT UPDATED: n1 n2\.`, s.delivery(1, "--timeout", "1s"))
 	assert.FileExists(t, "c/etc/leasehold/rights/team.yaml")
 	s.sh("rm a.ssh b.sudo")
-	assert.Regexp(t, "(?s)n1: updated .*n2: updated .*n3: up to date", s.script(0))
+	assert.Regexp(t, "(?s)n1: updated .*n2: updated .*n3: up to date", s.delivery(0))
 }
 
 func TestFailedOrInterruptedInstallationReachesNoFurtherHost(t *testing.T) {
@@ -56,12 +56,12 @@ func TestFailedOrInterruptedInstallationReachesNoFurtherHost(t *testing.T) {
 	s.run("config bundle")
 	for code, message := range map[int]string{130: "interrupted; the bundle is installed on n1;", 1: "the installation failed on n2"} {
 		s.sh(`echo "case \$* in *--dry-run*) ;; *) exit $0;; esac" >b.sudo`, strconv.Itoa(code))
-		assert.Contains(t, s.script(code), message)
+		assert.Contains(t, s.delivery(code), message)
 		assert.NoFileExists(t, "c/etc/leasehold/rights/team.yaml")
 	}
-	s.sh("echo 'exit 130' >b.sudo; rm c.log")
+	s.sh("echo 'exit 130' >b.ssh; rm c.log")
 	s.run("config adopt")
-	s.script(130)
+	s.delivery(130)
 	assert.NoFileExists(t, "c.log")
 }
 
@@ -74,8 +74,10 @@ func TestOnlyHostsThatUseTheKeyForEtcdGetIt(t *testing.T) {
 	assert.NotContains(t, s.run("init --kubeadm=k a b c"), "apiserver-etcd-client")
 	s.install(".tar", "abc")
 	s.add("a/etc/leasehold/etcd/apiserver-etcd-client.key", "")
+	s.add("a/etc/kubernetes/pki/apiserver-etcd-client.key", "")
+	s.add("b/etc/kubernetes/pki/apiserver-etcd-client.key", "")
 	s.run("pki renew --kubeadm=k")
-	s.script(0)
+	s.delivery(0)
 	assert.Equal(t, "a.log\n", s.sh("grep -l '^install .*apiserver-etcd-client' ?.log"))
 	assert.NotContains(t, s.run("init --join d --kubeadm=k"), "apiserver-etcd-client")
 }
@@ -87,16 +89,15 @@ func TestDryRunTellsByItsExitCodeAndChangesNothing(t *testing.T) {
 	s.add("pki/config/rights/team.yaml", binding("worker"))
 	s.deliver("config bundle")
 	before := s.installed()
-	assert.Equal(t, "On n1, n2, n3:\n  no changes\n", s.script(0, "--dry-run"))
+	assert.Equal(t, "On n1, n2, n3:\n  no changes\n", s.delivery(0, "--dry-run"))
 	s.add("pki/config/n2/serve.yaml", "log-level: debug")
-	assert.Contains(t, s.script(3, "--dry-run"), "On n2:\n  log-level: (not set) -> debug (needs a restart)\n")
+	assert.Contains(t, s.delivery(3, "--dry-run"), "On n2:\n  log-level: (not set) -> debug (needs a restart)\n")
 	s.sh(`echo "$0" >pki/config/rights/team.yaml`, strings.Replace(binding("wroker"), "edit", "editor", 1))
-	assert.Regexp(t, `(?s)user "worker" loses in all namespaces: .*no ClusterRole \\*"editor.*no issued certificate or static token has the user "wroker"`, s.script(4, "--dry-run"))
+	assert.Regexp(t, `(?s)user "worker" loses in all namespaces: .*no ClusterRole \\*"editor.*no issued certificate or static token has the user "wroker"`, s.delivery(4, "--dry-run"))
 	s.add("c.ssh", poweredOff)
-	s.script(1, "--dry-run")
-	s.script(0, "--help")
-	s.script(1, "--dryrun")
-	assert.FileExists(t, "pki/deliver.sh")
+	s.delivery(1, "--dry-run")
+	s.delivery(0, "--help")
+	s.delivery(1, "--dryrun")
 	assert.Equal(t, before, s.installed())
 }
 
@@ -105,12 +106,12 @@ func TestDryRunFailsUnlessEveryHostAcceptsItsBundleAndLeavesNoneBehind(t *testin
 	s := newConnectedSite(t)
 	s.run("pki renew")
 	s.run("pki node --id n1 --name extra --out a/etc/leasehold --force")
-	assert.Contains(t, s.script(1, "--dry-run", "--only", "certificates"), "the certificates were rejected by n1")
+	assert.Contains(t, s.delivery(1, "--dry-run", "--only", "certificates"), "the certificates were rejected by n1")
 	assert.Empty(t, s.sh("find a -name 'a-renewed.tar*'"))
 
 	s.run("init --remove n3")
-	s.sh("rm members.json")
-	assert.Contains(t, s.script(1, "--dry-run"), "removing a node requires a quorum")
+	s.setMembers()
+	assert.Contains(t, s.delivery(1, "--dry-run"), "removing n3 requires a quorum")
 }
 
 func TestDryRunRevokesNothingWhileAHostHangs(t *testing.T) {
@@ -119,29 +120,18 @@ func TestDryRunRevokesNothingWhileAHostHangs(t *testing.T) {
 	s.run("pki revoke --user alice --force")
 	s.add("a.sudo", "exec sleep 60")
 	before := s.installed()
-	s.script(1, "--dry-run", "--timeout", "1s")
+	s.delivery(1, "--dry-run", "--timeout", "1s")
 	assert.Equal(t, before, s.installed())
 }
 
-func TestHostThatIsDownIsExcusedOnlyByAReplacement(t *testing.T) {
-	skip.Slow(t)
-	for _, change := range []string{"init --remove n3", "init --join d"} {
-		s := newConnectedSite(t)
-		s.run(change)
-		s.add("b.ssh", poweredOff)
-		s.setMembers("n1", "n2?", "n3")
-		assert.Contains(t, s.script(1), "NOT UPDATED: n2.", change)
-	}
-}
-
-func TestHostThatIsDownIsNotExcusedIfTheLeaderCannotBeAsked(t *testing.T) {
+func TestHostThatIsDownFailsTheDeliveryButNotTheChangeOfTheMembers(t *testing.T) {
 	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.run("init --join d --replace n3")
 	s.add("b.ssh", poweredOff)
 	s.setMembers("n1", "n2?", "n3")
-	s.add("a.sudo", nthSudo(2, "rm ../members.json"))
-	assert.Regexp(t, `(?s)n3: no longer a member.*NOT UPDATED: n2\.`, s.script(1))
+	assert.Contains(t, s.delivery(1), "NOT UPDATED: n2.")
+	assert.Equal(t, "n1 n2? n4", s.sh("cat members"))
 }
 
 // The hosts may have another version, which accepts more.
@@ -178,7 +168,7 @@ func TestNewNodeDoesNotStartAfterAnInstallationHasFailed(t *testing.T) {
 	s := newConnectedSite(t)
 	s.run("init --join d")
 	s.add("d.ssh", "echo '# after the check' >>c/etc/leasehold/serve.yaml")
-	assert.Contains(t, s.script(1), "NOT UPDATED: n3 n4.")
+	assert.Contains(t, s.delivery(1), "NOT UPDATED: n3 n4.")
 	assert.NoDirExists(t, "d/etc")
 }
 
@@ -186,50 +176,40 @@ func TestMistakenDeliveryChangesNothing(t *testing.T) {
 	skip.Slow(t)
 	s := newConnectedSite(t)
 	for args, message := range map[string]string{
-		"--remove n2": "is not marked as retired", "--add n4": "retired or not in", "--only certificates --add n1": "cannot be used to add or remove",
+		"--timeout 0": "must be positive", "d.tar": "invalid bundle name", "--dir none": "does not exist",
 		"--only revocations": "--only must be certificates", "a.bundle a-renewed.tar": "a duplicate bundle for node n1",
 	} {
 		s.refuses("config deliver "+args, message)
 	}
 }
 
-func TestRemovalSucceedsOnlyIfEveryHostThatMayBeRunningRevokesTheNode(t *testing.T) {
+func TestNodeIsRemovedOnlyIfAMajorityOfTheHostsAcceptsAndNoneRejects(t *testing.T) {
 	skip.Slow(t)
 	s := newConnectedSite(t)
-	s.run("config bundle")
 	s.run("init --join d --replace n3")
-	s.sh(`echo "$0" | tee a.ssh >b.ssh`, keyRejected)
-	s.script(1)
-	assert.NotContains(t, s.sh("cat cluster.log"), "remove")
+	s.setMembers("n1", "n2", "n3?")
+	s.add("b.ssh", keyRejected)
+	assert.Regexp(t, "(?s)requires a majority.*NOT REMOVED: n3", s.delivery(1))
+	s.sh("rm b.ssh; cp b/etc/leasehold/serve.yaml saved")
+	s.edit("b", "serve.yaml", "log-level: debug")
+	assert.Regexp(t, "(?s)rejected by n2.*NOT REMOVED: n3", s.delivery(1))
+	assert.NoFileExists(t, "cluster.log")
 	assert.NoDirExists(t, "d/etc")
 
-	s.sh("rm a.ssh")
-	s.setMembers("n1", "n2?", "n3?")
-	assert.Contains(t, s.script(1), "NOT UPDATED: n2.")
-	assert.Contains(t, s.sh("cat cluster.log d.log"), "cluster remove n3")
-	assert.Contains(t, s.sh("cat d.log"), "systemctl enable --now leasehold leasehold-proxy")
-
-	s.sh(`echo "$0" >b.ssh`, poweredOff)
-	s.setMembers("n1", "n2", "n4")
-	assert.Contains(t, s.script(1), "NOT UPDATED: n2.", "it still responds to the leader")
-	s.setMembers("n1", "n2?", "n4")
-	assert.Contains(t, s.script(0), "NOT UPDATED: n2, which is down")
-	assert.Empty(t, s.sh("find pki -name '*.sh' -o -name '*.previous'; find . -name '*.bundle' -o -name d.tar"))
+	s.sh("cp saved b/etc/leasehold/serve.yaml")
+	assert.Regexp(t, "(?s)n3: no longer a member.*n4: installed", s.delivery(0), "a dead node leaves first")
+	assert.Contains(t, s.read("b", "revoked.txt"), `node "n3"`)
 }
 
 func TestWorkingNodeIsNotRemovedUnlessItsReplacementCanStart(t *testing.T) {
 	skip.Slow(t)
-	s := newConnectedSite(t)
-	before := s.installed()
-	s.run("init --join d --replace n3")
-	s.add("d.ssh", poweredOff)
-	assert.Regexp(t, "(?s)no host was changed.*n3: this node was not removed", s.script(1))
-	assert.Equal(t, before, s.installed())
-
-	s.setMembers("n1", "n2", "n3?")
-	s.edit("b", "serve.yaml", "log-level: debug")
-	assert.Contains(t, s.script(1), "n3 is removed from the cluster; only the revocations are installed on n1, n2")
-	assert.Contains(t, s.read("b", "revoked.txt"), `node "n3"`)
+	for _, host := range []string{"c", "d"} {
+		s := newConnectedSite(t)
+		s.run("init --replace n3 " + host)
+		s.add(host+".ssh", poweredOff)
+		assert.Contains(t, s.delivery(1), "NOT REMOVED: n3")
+		assert.NotContains(t, s.read("a", "revoked.txt"), "n3")
+	}
 }
 
 func TestReplacementOnTheSameHostSetsTheDataAsideOnce(t *testing.T) {
@@ -239,42 +219,30 @@ func TestReplacementOnTheSameHostSetsTheDataAsideOnce(t *testing.T) {
 	}
 	s := newConnectedSite(t)
 	s.add("a/var/lib/leasehold/former", "")
-	s.sh("mkdir a/var/lib/leasehold-n1; rm members.json") // an interrupted run has created the directory
+	s.sh("mkdir a/var/lib/leasehold-n1") // an interrupted run has created the directory
 	s.run("init --replace n1 a")
-	s.script(1)
+	s.setMembers()
+	s.delivery(1)
 	assert.NotContains(t, s.sh("cat a.log"), "stop", "a member that could not be removed is not stopped")
-	s.setMembers("n2", "n3")
-	s.sh("cp pki/deliver.sh again.sh")
-	s.script(0)
+	s.setMembers("n1", "n2", "n3")
+	s.add("a.sudo", `test "$2" != enable || { sed -i '$d' ../a.log; exit 1; }`)
+	s.delivery(1)
 	s.add("a/var/lib/leasehold/next", "")
-	s.sh("sh again.sh")
+	s.sh("rm a.sudo")
+	s.delivery(0)
 	assert.Equal(t, "leasehold-n1/former\nleasehold/next\n", s.sh("cd a/var/lib; find * -type f | LC_ALL=C sort"))
 }
 
-func TestUnfinishedChangesOfTheMembersAreKeptAndStopADeliveryWithoutAQuorum(t *testing.T) {
+func TestWithoutAQuorumTheHostsRevokeUsersButNoNode(t *testing.T) {
 	skip.Slow(t)
 	s := newConnectedSite(t)
 	s.run("kubeconfig --user alice")
 	s.run("init --remove n3")
-	assert.Contains(t, program.Messages(t, "pki", "revoke", "--user", "alice"), "delete pki/members.sh\n  - otherwise, finish it with: leasehold config deliver")
-	assert.Contains(t, s.script(1), "node n3 is marked as retired")
+	s.run("pki revoke --user alice")
+	s.setMembers()
+	assert.Contains(t, s.delivery(1), "removing n3 requires a quorum")
 	assert.True(t, s.revokes("a", "alice"))
-	s.sh("rm members.json")
-	assert.Contains(t, s.script(1), "failed to check whether a retired node is still a member")
 	assert.NotContains(t, s.read("a", "revoked.txt"), "n3")
-	s.setMembers("n1", "n2")
-	s.sh("sh pki/members.sh; rm members.json")
-	s.script(0)
-	assert.Contains(t, s.read("a", "revoked.txt"), "n3")
-}
-
-func TestUnfinishedScriptOfAnEarlierVersionIsKept(t *testing.T) {
-	skip.Slow(t)
-	s := newConnectedSite(t)
-	s.sh(`cp pki/cluster.yaml pki/cluster.yaml.previous; printf '#!/bin/sh\n# These steps change the members.\nrm -f -- pki/deliver.sh\n' >pki/deliver.sh`)
-	assert.Contains(t, program.Messages(t, "config", "bundle"), "finish it with: sh pki/members.sh")
-	s.run("config deliver")
-	assert.Equal(t, "pki/deliver.sh\n", s.sh("sh pki/members.sh; ls pki/*.sh"))
 }
 
 func TestRevocationReachesAHostWithAnUnreadableFileOrALateEdit(t *testing.T) {
@@ -284,7 +252,7 @@ func TestRevocationReachesAHostWithAnUnreadableFileOrALateEdit(t *testing.T) {
 	s.run("pki revoke --user alice")
 	s.add("c.ssh", "echo '# after the check' >>b/etc/leasehold/serve.yaml")
 	s.sh("ln -s missing a/etc/leasehold/rights/link.yaml")
-	s.script(1)
+	s.delivery(1)
 	for _, host := range []string{"a", "b", "c"} {
 		assert.True(t, s.revokes(host, "alice"), host)
 	}
@@ -297,22 +265,21 @@ func TestDeliveryInstallsOnlyTheBundleThatItHasCheckedOnAllMembers(t *testing.T)
 	s.run("config bundle")
 	s.sh("cp a.bundle other; rm pki/config/rights/draft.yaml")
 	s.add("a.ssh", "[ ${0##*/} = scp ] || cp other a/a.bundle")
-	assert.Contains(t, s.script(1), "a concurrent `leasehold config deliver` replaced the bundle")
+	assert.Contains(t, s.delivery(1), "a concurrent `leasehold config deliver` replaced the bundle")
 	s.sh("rm a.ssh")
 	s.add("b.ssh", "cp other a/a.bundle")
 	s.setMembers("n1", "n2", "n3", "n4")
-	assert.Contains(t, s.script(1), "the member n4 is not in cluster.yaml")
+	assert.Contains(t, s.delivery(1), "the member n4 is not in cluster.yaml")
 	assert.NoFileExists(t, "a/etc/leasehold/rights/draft.yaml")
 }
 
 func TestRenewalBeforeTheAdoptionKeepsTheSettingsOfTheHosts(t *testing.T) {
 	skip.Slow(t)
-	s := recordedSite(t, "v0.4.0").connected()
+	s := recordedSite(t, "v0.4.0").connected("n1", "n2", "n3")
 	s.edit("b", "serve.yaml", "log-level: debug")
 	settings := s.read("b", "serve.yaml")
 	for name, deliver := range map[string]func(){
-		"script":              func() { s.script(0) },
-		"--only certificates": func() { s.script(0, "--only", "certificates") },
+		"--only certificates": func() { s.delivery(0, "--only", "certificates") },
 		"config deliver":      func() { s.delivery(0) },
 		"without ssh": func() {
 			s.refuses("config install --root b b-renewed.tar", "have not been adopted")
@@ -335,10 +302,9 @@ func TestOnlyCertificatesIgnoresOtherChangesAndLocalEdits(t *testing.T) {
 	s.run("pki renew")
 	s.sh("cp pki/config/serve.yaml saved.yaml; echo 'log-level: [' >>pki/config/serve.yaml")
 	s.run("pki node --id n1 --name extra --out a/etc/leasehold --force")
-	assert.Regexp(t, `(?s)is not a renewal of the installed certificate.*NOT UPDATED: n1\.`, s.script(1, "--only", "certificates"))
+	assert.Regexp(t, `(?s)is not a renewal of the installed certificate.*NOT UPDATED: n1\.`, s.delivery(1, "--only", "certificates"))
 	assert.Equal(t, s.sh("cat pki/n2/peer.crt pki/n2/server.key"), s.read("b", "peer.crt")+s.read("b", "server.key"))
 	assert.NoFileExists(t, "b/etc/leasehold/rights/draft.yaml")
-	s.refuses("config install --root c c-renewed.tar", "another copy")
 	s.sh("rm pki/config/rights/draft.yaml; mv saved.yaml pki/config/serve.yaml")
 	s.run("config bundle")
 	assert.Contains(t, s.install(".bundle", "c"), "up to date")

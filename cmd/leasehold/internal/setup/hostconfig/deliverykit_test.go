@@ -40,6 +40,8 @@ func runInMemory(m *testing.M) int {
 		defer os.RemoveAll(dir)
 		os.Setenv("TMPDIR", dir)
 	}
+	defer startStandInNodes()()
+	os.Setenv("LEASEHOLD_TEST_PROGRAM", "1") // for the processes that the tests start
 	return m.Run()
 }
 
@@ -59,21 +61,12 @@ func newConnectedSite(t *testing.T) site {
 	return newSite(t).connected("n1", "n2", "n3")
 }
 
-// setMembers takes IDs. One that ends in ? does not respond.
+// setMembers takes IDs; see standInNodes.
 func (s site) setMembers(members ...string) {
-	for k, id := range members {
-		members[k] = fmt.Sprintf(`{"id": %q, "responding": %t}`, strings.TrimSuffix(id, "?"), !strings.HasSuffix(id, "?"))
-	}
-	require.NoError(s, os.WriteFile("members.json", []byte(`{"members": [`+strings.Join(members, ",")+`]}`), 0o600))
+	require.NoError(s, os.WriteFile("members", []byte(strings.Join(members, " ")), 0o600))
 }
 
-// script runs deliver.sh without a terminal, checks its exit code, and returns its output.
-func (s site) script(code int, arguments ...string) string {
-	s.Helper()
-	return s.exits(code, exec.Command("sh", append([]string{"pki/deliver.sh"}, arguments...)...))
-}
-
-// delivery is like script, but runs config deliver.
+// delivery runs config deliver without a terminal, checks its exit code, and returns its output.
 func (s site) delivery(code int, arguments ...string) string {
 	s.Helper()
 	return s.exits(code, exec.Command("leasehold", append([]string{"config", "deliver"}, arguments...)...))

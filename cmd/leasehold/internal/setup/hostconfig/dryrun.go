@@ -62,9 +62,12 @@ func (i *installer) describe(ctx context.Context, r *preview.Report) (problems [
 		return nil
 	}
 	if i.host.Node != i.next.Node {
-		r.Changes = []string{"installs a new node configuration"}
+		r.Changes = []string{preview.NewNode}
 	} else {
 		i.describeChanges(ctx, r)
+		if status := i.status(ctx); status != nil {
+			r.PendingAccess = status.PendingAccess
+		}
 	}
 	if err := i.validate(); err != nil {
 		return []error{err}
@@ -85,6 +88,9 @@ func (i *installer) describeChanges(ctx context.Context, r *preview.Report) {
 			what = fmt.Sprintf("certificates of %s %q", entry.Kind, entry.Name)
 		}
 		r.Changes = append(r.Changes, "revokes "+what)
+		if entry.Kind == revocation.Node {
+			r.RevokedNodes = append(r.RevokedNodes, entry.Name)
+		}
 	}
 	_, added := i.addedList(ctx)
 	r.Revokes = slices.ContainsFunc(added, func(entry revocation.Entry) bool { return entry.Kind != revocation.Node || entry.Name != i.removed })

@@ -15,10 +15,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
 )
 
-var (
-	settingsPage, _ = filepath.Abs("../../../../../docs/operations/settings.md")
-	setupPage, _    = filepath.Abs("../../../../../docs/reference/manual-setup.md")
-)
+var settingsPage, _ = filepath.Abs("../../../../../docs/operations/settings.md")
 
 // inGit puts the directory into git, as the manual says.
 func (s site) inGit() site {
@@ -26,7 +23,7 @@ func (s site) inGit() site {
 	for _, name := range []string{"GIT_AUTHOR_NAME", "GIT_AUTHOR_EMAIL", "GIT_COMMITTER_NAME", "GIT_COMMITTER_EMAIL"} {
 		s.Setenv(name, "test")
 	}
-	s.sh(manual.Read(s, setupPage).Section("Keep pki in git").Code("sh", ""))
+	s.sh(manual.Read(s, settingsPage).Section("Keep pki in git").Code("sh", ""))
 	return s
 }
 
@@ -36,12 +33,12 @@ func (s site) commit(dir, message string) {
 
 // inJob returns a script that runs commands in an empty directory, with the URL of a repository.
 func inJob(repository, commands string) string {
-	return `export REPOSITORY=file://$PWD/` + repository + `; rm -rf job; mkdir job; cd job; ln -s ../a ../b ../c .` + "\n" + commands
+	return `export REPOSITORY=file://$PWD/` + repository + `; rm -rf job; mkdir job; cd job; ln -s ../a ../b ../c .; export KUBECONFIG=$PWD/../admin.kubeconfig` + "\n" + commands
 }
 
 func TestShallowJobDeliversChangesButUndoesNoneThatWereNotPushed(t *testing.T) {
 	skip.Slow(t)
-	const commands = `git clone --quiet --depth 1 "$REPOSITORY" pki; leasehold config bundle; sh pki/deliver.sh 2>&1 && echo delivered || :`
+	const commands = `git clone --quiet --depth 1 "$REPOSITORY" pki; leasehold config deliver 2>&1 && echo delivered || :`
 	job := inJob("colleague", commands)
 	for _, committed := range []bool{true, false} {
 		s := newConnectedSite(t).inGit()
@@ -75,7 +72,8 @@ func TestShallowJobDeliversChangesButUndoesNoneThatWereNotPushed(t *testing.T) {
 
 		change("four")
 		out := s.sh(inJob("colleague", strings.Replace(commands, "pki; ", "pki; git -C pki remote set-url origin gone; exec 2>&1; ", 1)))
-		assert.Regexp(t, "(?s)git fetch --unshallow` failed.*REJECTED", out)
+		assert.Contains(t, out, "`git fetch` failed")
+		assert.NoFileExists(t, "c/etc/leasehold/rights/four.yaml")
 	}
 }
 
@@ -191,15 +189,89 @@ func TestNeitherRevertNorForceTrustsARemovedCAAgain(t *testing.T) {
 	s.refuses("config bundle", "contains a CA that was rotated out")
 }
 
-func TestSecretsInTheWrongPlaceGetAWarning(t *testing.T) {
+func TestGitStagesNoSecretOfAnyCommand(t *testing.T) {
+	skip.Slow(t)
+	t.Chdir(t.TempDir())
+	s := site{t}
+	s.run("init a b c")
+	s.sh("git init --quiet; mkdir sub")
+	s.add("pki/config/tokens.csv", token)
+	for _, command := range []string{"init --join d", "pki renew", "kubeconfig --user u --out sub/[u].yaml", "pki user --user v --out sub/v", "pki init --dir more"} {
+		s.run(command)
+	}
+	assert.Empty(t, s.sh(`git add --all; git grep --cached -l -e 'PRIVATE KEY' -e client-key-data -e "$0" || :`, token))
+	assert.Contains(t, s.sh("git ls-files"), "pki/cluster.yaml\n")
+}
+
+func TestProblemWithGitLetsOnlyRevocationsThrough(t *testing.T) {
+	skip.Slow(t)
+	for message, problem := range map[string]string{
+		"git tracks the private key": "git add --force ca.key",
+		"`git ls-files` failed":      "echo corrupt >.git/index",
+		"is not checked out":         "mkdir config/shared; git update-index --add --cacheinfo 160000,$(git rev-parse HEAD),config/shared",
+	} {
+		s := newConnectedSite(t).inGit()
+		s.run("kubeconfig --user alice")
+		s.sh("cd pki; " + problem)
+		s.add("pki/config/rights/team.yaml", binding("app"))
+		s.run("pki revoke --user alice")
+		s.refuses("config bundle", message)
+		assert.Contains(t, s.delivery(1), message)
+		assert.True(t, s.revokes("a", "alice"))
+		assert.NoFileExists(t, "a/etc/leasehold/rights/team.yaml")
+	}
+}
+
+func TestCheckoutChangesNoFileThatGitIgnores(t *testing.T) {
+	skip.Slow(t)
+	s := newConnectedSite(t).inGit()
+	s.sh("echo '*.local.*' >>pki/.git/info/exclude; git clone --quiet pki job")
+	s.add("pki/config/rights/team.local.yaml", binding("app"))
+	s.add("pki/config/tokens.csv", token)
+	s.delivery(0)
+	before := s.installed()
+	assert.Contains(t, s.delivery(1, "--dir", "job"), "git does not track rights/team.local.yaml, tokens.csv,")
+	s.add("job/config/tokens.csv", token+"\nfedcba9876543210,withdrawn,2")
+	assert.Contains(t, s.delivery(1, "--dir", "job"), "tokens.csv, and your checkout lacks the installed version")
+	s.refuses(s.adopt("abc")+" --dir job", "because of conflicts")
+	assert.Equal(t, before, s.installed())
+
+	s.sh("git -C pki add --force config/rights; cp -a pki outdated")
+	s.commit("pki", "team")
+	s.sh("git -C job pull --quiet; cp pki/config/tokens.csv job/config")
+	s.Setenv("GIT_DIR", "elsewhere") // as in a hook
+	s.delivery(0, "--dir", "job")
+	require.NoError(t, os.Unsetenv("GIT_DIR"))
+	s.sh("echo '# None.' >pki/config/tokens.csv; git -C outdated reset --quiet --hard; git -C outdated pull --quiet ../pki")
+	s.delivery(0)
+	assert.Contains(t, s.delivery(1, "--dir", "outdated"), "git does not track tokens.csv")
+}
+
+func TestCheckoutDoesNotUndoADeliveryFromOutsideGit(t *testing.T) {
 	skip.Slow(t)
 	s := newSite(t).inGit()
-	s.add("pki/config/tokens.csv", token)
-	s.sh("git -C pki add --force ca.key")
-	assert.Regexp(t, "(?s)git tracks a CA key.*would remove all static tokens", program.Messages(t, "config", "bundle"))
-	s.add("pki/config/serve.yaml", "token-auth-file: tokens.csv")
-	s.sh("rm pki/config/tokens.csv")
-	s.refuses("config bundle", "tokens.csv\" does not exist")
+	s.sh("git clone --quiet pki job; rm -rf pki/.git")
+	s.add("pki/config/rights/team.yaml", binding("app"))
+	s.deliver("config bundle")
+	s.run("config bundle --dir job")
+	s.refuses("config install --root a a.bundle", "was not in git")
+}
+
+func TestCheckoutChangesFilesBehindALinkUnlessAnUncommittedChangeWasDelivered(t *testing.T) {
+	skip.Slow(t)
+	s := newSite(t).inGit()
+	s.add("pki/common/one.yaml", binding("one"))
+	s.sh("rmdir pki/config/rights; ln -s ../common pki/config/rights")
+	s.commit("pki", "link")
+	s.deliver("config bundle")
+	s.sh("git clone --quiet pki job")
+	s.add("job/common/two.yaml", binding("two"))
+	s.commit("job", "two")
+	s.deliver("config bundle --dir job")
+	s.sh("git -C pki pull --quiet ../job; rm pki/common/one.yaml")
+	s.deliver("config bundle")
+	s.run("config bundle --dir job")
+	s.refuses("config install --root a a.bundle", "changes that were not committed")
 }
 
 func TestRecordedBundleWithoutKeysStillWorks(t *testing.T) {

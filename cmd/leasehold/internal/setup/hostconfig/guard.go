@@ -29,7 +29,7 @@ func (i *installer) problems(ctx context.Context) (warnings string, all []error)
 	}
 	all = []error{i.invalid, i.guardIdentity(), err}
 	if i.host.Node == i.next.Node {
-		all = append(all, i.guardAge(), i.guardEdits(), i.revoked.guard(), i.guardMembers(ctx), i.guardData())
+		all = append(all, i.guardAge(), i.guardUnversioned(), i.guardEdits(), i.revoked.guard(), i.guardMembers(ctx), i.guardData())
 	}
 	return warnings, slices.DeleteFunc(all, func(err error) bool { return err == nil })
 }
@@ -41,8 +41,12 @@ func (i *installer) guardIdentity() error {
 	switch {
 	case i.host.Node == "":
 		return nil
-	case i.host.Node != i.next.Node && (i.host.Node == i.removed || !i.hasData(i.hostSettings())):
-		return nil // a replacement on the same host
+	case i.host.Node != i.next.Node && !i.hasData(i.hostSettings()):
+		return nil
+	case i.host.Node != i.next.Node && i.replacesHostsNode() && bundle.Trusts(peerCA, peer):
+		return nil
+	case i.host.Node != i.next.Node && hasPeer && !bundle.Trusts(peerCA, peer):
+		return fmt.Errorf("the bundle is for node %q, but this host has the data of node %q, which has a different peer CA", i.next.Node, i.host.Node)
 	case i.host.Node != i.next.Node:
 		return fmt.Errorf("the bundle is for node %q, but this host has the data of node %q", i.next.Node, i.host.Node)
 	case !hasPeer || bundle.Trusts(peerCA, peer):
@@ -52,6 +56,12 @@ func (i *installer) guardIdentity() error {
 			"or from a copy of the pki directory that predates a CA rotation. Create the bundle from an up-to-date copy")
 	}
 	return errors.New("the bundle has a different peer CA than this node, so it may be for another cluster; add --force if this host has missed a CA rotation")
+}
+
+// replacesHostsNode reports whether the host's node is retired, and the delivery sets its data aside before the installation.
+func (i *installer) replacesHostsNode() bool {
+	revoked, _ := revocation.Parse(i.next.Content[i.home.Name(bundle.RevokedFile)]) // validate reports an error
+	return i.removed != "" && (i.removed == i.host.Node || revoked.Covers(revocation.Entry{Kind: revocation.Node, Name: i.host.Node}))
 }
 
 // keepFormerCAs returns an error if the bundle trusts a CA again without knowing that a rotation has removed it.
@@ -83,6 +93,9 @@ func (i *installer) guardAge() error {
 	case i.next.Git == nil:
 		return errors.New("the installed bundle is from another copy of the pki directory, so your copy may be outdated. Do one of the following:\n" +
 			"  - use the other copy\n  - run `leasehold config adopt` to compare your copy with the hosts\n  - add --force to overwrite the other copy's changes")
+	case installed.Git == nil:
+		return errors.New("the installed bundle is from a copy of the pki directory that was not in git, so your checkout may lack its changes\n" +
+			"  - to keep them, commit and push that copy, and run `leasehold config deliver` there once\n  - to compare your checkout with the hosts, run `leasehold config adopt`")
 	case installed.Git.Dirty:
 		return errors.New("the installed bundle has changes that were not committed to git\n" +
 			"  - to keep the changes, commit and push them from the checkout that made them, then run `git pull` in your checkout\n" +
@@ -90,6 +103,19 @@ func (i *installer) guardAge() error {
 	default:
 		return fmt.Errorf("the installed bundle is from a git commit, dated %s, that your checkout lacks\n"+
 			"  - to keep the commit, push it from the checkout that has it, then run `git pull` in your checkout\n  - if the commit was discarded, run `leasehold config adopt --prefer config`", installed.Git.Head.Format(time.RFC3339))
+	}
+	return nil
+}
+
+// guardUnversioned returns an error if the bundle may undo a change of a file that git ignores.
+func (i *installer) guardUnversioned() error {
+	if i.host.Installed == nil || i.next.Adopted == i.host.State() {
+		return nil
+	}
+	if unseen := i.received.Unseen(i.host.Installed, i.changed); len(unseen) > 0 {
+		return fmt.Errorf("git does not track %s, and your checkout lacks the installed version\n"+
+			"  - to change such a file, deliver from the copy of the pki directory that has the keys, and give other checkouts the same file\n"+
+			"  - if this is that copy, run `leasehold config adopt` to compare it with the hosts", i.short(unseen))
 	}
 	return nil
 }
@@ -140,8 +166,9 @@ func (i *installer) guardMembers(ctx context.Context) error {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("the bundle revokes %q, which is still a member of the cluster\nto remove that node, run `leasehold cluster remove`. To keep it:\n"+
-				"  1. in cluster.yaml, delete its \"retired: true\" line. If you added a replacement node, delete that node's entry too\n  2. run `leasehold config deliver`", status.Members[k].ID)
+			return fmt.Errorf("the bundle revokes %q, which is still a member of the cluster\n"+
+				"  - to remove that node, run `leasehold config deliver` without arguments, or `leasehold cluster remove`\n"+
+				"  - to keep it, run `leasehold init --keep %[1]s`", status.Members[k].ID)
 		}
 	}
 }

@@ -72,20 +72,20 @@ func TestRenamedFilesStayForTheRunningNode(t *testing.T) {
 	s.deliver("config bundle")
 	s.sh("cd pki/config; mv rights rbac; mv tokens.csv users.csv")
 	s.add("pki/config/serve.yaml", "rbac-path: rbac\ntoken-auth-file: users.csv")
-	assert.Regexp(t, "RESTART NEEDED for rbac-path, token-auth-file.*\n.*previous authentication and authorization settings", s.deliver("config bundle"))
+	assert.Regexp(t, "RESTART NEEDED for rbac-path, token-auth-file", s.deliver("config bundle"))
 	assert.Equal(t, s.read("a", "rbac/team.yaml")+s.read("a", "users.csv"), s.read("a", "rights/team.yaml")+s.read("a", "tokens.csv"))
 }
 
-func TestUndoingAChangeDeletesItsSavedScript(t *testing.T) {
-	skip.Slow(t)
-	s := newConnectedSite(t)
-	_, undo, _ := strings.Cut(program.Messages(t, "init", "--remove", "n3"), "before the cluster has changed: ")
-	undo, _, _ = strings.Cut(undo, "\n")
+func TestDeletedIssuerIsReplacedByAFileWithoutIssuers(t *testing.T) {
+	s := newSite(t)
+	s.add("pki/config/authentication.yaml", `{apiVersion: apiserver.config.k8s.io/v1, kind: AuthenticationConfiguration, `+
+		`jwt: [{issuer: {url: "https://issuer.invalid", audiences: [a]}, claimMappings: {username: {claim: sub, prefix: "oidc:"}}}]}`)
 	s.run("config bundle")
-	s.sh(undo)
-	s.run("init --join d")
+	s.install(".bundle", "a")
+	s.sh("rm pki/config/authentication.yaml")
 	s.run("config bundle")
-	assert.NotContains(t, s.sh("cat pki/members.sh"), "--remove n3")
+	s.install(".bundle", "a")
+	assert.Contains(t, s.read("a", "authentication.yaml"), "jwt: []", "a running node keeps the issuers of a missing file")
 }
 
 func TestGrowingFromOneNodeGivesThatNodeJoin(t *testing.T) {
@@ -130,8 +130,8 @@ func TestInvalidSourceGivesNoBundle(t *testing.T) {
 		s.refuses("config bundle", c[2])
 		s.sh("rm -r pki; mv saved pki")
 	}
-	s.add("pki/config/team.yaml", binding("app"))
-	assert.Contains(t, program.Messages(t, "config", "bundle"), "no setting uses pki/config/team.yaml")
+	s.add("pki/config/rights/team.yaml.off", binding("app"))
+	assert.Contains(t, program.Messages(t, "config", "bundle"), "no setting uses pki/config/rights/team.yaml.off")
 	s.add("pki/config/rights/team.yaml", strings.Replace(binding("app"), "edit", "editor", 1))
 	assert.Contains(t, program.Messages(t, "config", "bundle"), "editor")
 	s.add("pki/config/rights/team.yaml", "kind: [")

@@ -48,8 +48,8 @@ func TestRebuiltDirectoryChangesNothingOnTheHosts(t *testing.T) {
 	assert.Equal(t, before, s.sh(files))
 	assert.Equal(t, revoked, s.revoked("a").Entries())
 	assert.Contains(t, s.sh("cat pki/config/ca.crt"), string(cert), "a rotation keeps this CA")
-	assert.Contains(t, s.run("config adopt"), "ops@b")
-	s.refuses("init --remove n2", "already marked as retired")
+	assert.Contains(t, s.sh("cat pki/cluster.yaml"), "sshUser: ops")
+	s.refuses("init --join x --replace n2", "already marked as retired")
 }
 
 func TestRebuildRefusesToGuessOrOverwrite(t *testing.T) {
@@ -84,7 +84,7 @@ func TestRotationWithoutTheOldKeysCutsNobodyOff(t *testing.T) {
 	s.refuses("kubeconfig --user new", "see `leasehold pki rotate")
 	s.refuses("pki rotate start", "add --lost-keys")
 
-	assert.Contains(t, s.run("pki rotate start --lost-keys"), "status --kubeconfig admin.kubeconfig")
+	s.run("pki rotate start --lost-keys")
 	app, _ := s.client("app.kubeconfig")
 	assert.Equal(t, old, app, "the nodes do not trust the new CA yet")
 	s.install(".bundle", "ab")
@@ -117,7 +117,7 @@ func TestNodeThatIsLostWithTheDirectoryCanBeReplaced(t *testing.T) {
 	assert.True(t, bundle.Trusts([]byte(s.read("d", "peer-ca.crt")), []byte(s.read("a", "peer.crt"))))
 }
 
-func TestStepsFindTheDirectoryOfANodeWithoutThePackage(t *testing.T) {
+func TestAdoptionFindsTheDirectoryOfANodeWithoutThePackage(t *testing.T) {
 	skip.Slow(t)
 	t.Chdir(t.TempDir())
 	s := site{t}
@@ -125,6 +125,6 @@ func TestStepsFindTheDirectoryOfANodeWithoutThePackage(t *testing.T) {
 	s.run("init --replace n1 127.0.0.1:7443")
 	s.sh(`for f in *.tar; do tar -xf $f; done; cp -r leasehold-n3 leasehold-n1; touch -t 200101010000 leasehold-n1/serve.yaml; rm -r pki`)
 	s.run("init --adopt --no-package 127.0.0.1:7443 127.0.0.1:7444")
-	out := s.sh(`exec 3>&1; leasehold() { echo "$@" >&3; }; . pki/deliver.sh`)
-	assert.Contains(t, out, "config export leasehold-n3\nconfig export leasehold-n2\n")
+	s.run("config deliver")
+	assert.Regexp(t, `(?s)7444\n  id: n2\n.*7443\n  id: n3\n`, s.sh("cat pki/cluster.yaml"))
 }

@@ -2,16 +2,22 @@ package hostconfig
 
 import (
 	"testing"
-
-	"github.com/stretchr/testify/assert"
 )
 
-func TestProxyFlagsThatSystemdWouldIgnoreCauseAWarning(t *testing.T) {
-	const warning = "warning: pki/config/proxy.env does not set PROXY_FLAGS"
-	s := newConnectedSite(t)
-	s.add("pki/config/proxy.env", `export PROXY_FLAGS="--log-level debug"`)
-	assert.Contains(t, program.Messages(t, "config", "bundle"), warning)
-	assert.Contains(t, program.Messages(t, "config", "deliver"), warning)
-	s.add("pki/config/proxy.env", `PROXY_FLAGS="--log-level debug"`)
-	assert.NotContains(t, program.Messages(t, "config", "deliver"), warning)
+func TestFilesThatNoNodeWouldUseAsMeantAreRejected(t *testing.T) {
+	s := newSite(t)
+	s.add("pki/config/rights/team.yaml", binding("app"))
+	s.sh("cp -a pki saved")
+	for _, c := range []struct{ file, text, message string }{
+		{"proxy.env", `export PROXY_FLAGS="--log-level debug"`, "does not set PROXY_FLAGS"},
+		{"right/team.yaml", binding("app"), "no node would use the RBAC file"},
+		{"n9/serve.yaml", "anonymous-auth: false", "settings belong in"},
+		{"n1/rights/team.yaml", binding("app"), "n1 would not get the changes of access"},
+		{"serve.yaml", "audit-log-path: s3://bucket/audit", "must be a local path"},
+		{"serve.yaml", "audit-log-path: false", "must be a local path"},
+	} {
+		s.add("pki/config/"+c.file, c.text)
+		s.refuses("config bundle", c.message)
+		s.sh("rm -r pki; cp -a saved pki")
+	}
 }

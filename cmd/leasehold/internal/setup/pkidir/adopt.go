@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -27,29 +26,65 @@ type export struct {
 	host, base, source bundle.Digests
 }
 
-// Run merges the exports. Without any, it adds the steps that fetch them.
-func (a *Adoption) Run(exports []string) error {
-	if a.cluster == nil {
-		if err := a.rebuild(exports); err != nil {
+// exportFile is the output of config export.
+type exportFile struct {
+	name string
+	data []byte
+}
+
+// Run merges the exports in these files. Without any, it asks the next delivery to fetch them.
+func (a *Adoption) Run(paths []string) error {
+	if len(paths) == 0 {
+		return a.requestImport()
+	}
+	var files []exportFile
+	for _, path := range paths {
+		data, err := smallfile.ReadUpTo(path, bundle.Limit)
+		if err != nil {
 			return err
 		}
+		files = append(files, exportFile{path, data})
 	}
-	if a.Prefer != "" && a.Prefer != configDir {
-		node, _, err := a.cluster.split(a.Prefer, a.Place.Dir)
-		if a.Prefer = node.ID; err != nil {
-			return fmt.Errorf("--prefer: %w", err)
+	return a.importAll(files)
+}
+
+func (a *Adoption) requestImport() error {
+	if a.cluster == nil { // only the hosts know the IDs of their nodes, so the import checks --prefer
+		if _, err := a.hostsToAdopt(); err != nil {
+			return err
 		}
+	} else if err := a.resolvePrefer(); err != nil {
+		return err
 	}
-	if len(exports) > 0 {
-		return a.adopt(exports)
-	}
-	a.plan.addAdoptionSteps(a.cluster.Nodes, a.Prefer)
-	a.plan.addDeliverySteps(updateBundle)
+	a.request(pendingAdoption, a.Prefer)
+	a.plan.askForDelivery()
 	return nil
 }
 
-// adopt merges the edits in the exports into --dir, and writes bundles that may replace the edited files.
-func (a *Adoption) adopt(paths []string) error {
+// resolvePrefer turns a host in Prefer into an ID.
+func (a *Adoption) resolvePrefer() error {
+	if a.Prefer == "" || a.Prefer == configDir {
+		return nil
+	}
+	node, _, err := a.cluster.split(a.Prefer, a.Place.Dir)
+	if err != nil {
+		return fmt.Errorf("--prefer: %w", err)
+	}
+	a.Prefer = node.ID
+	return nil
+}
+
+// importAll merges the edits in the exports into --dir, and writes bundles that may replace the edited files.
+func (a *Adoption) importAll(files []exportFile) error {
+	if a.cluster == nil {
+		if err := a.rebuild(files); err != nil {
+			return err
+		}
+	}
+	if err := a.resolvePrefer(); err != nil {
+		return err
+	}
+	a.Out.Remove(a.pendingPath(pendingAdoption)) // or a later delivery would overrule newer changes on the hosts
 	a.first = a.rebuilds || !a.adopted()
 	shared, err := a.sourceSettings("")
 	if err != nil {
@@ -58,11 +93,10 @@ func (a *Adoption) adopt(paths []string) error {
 	if a.first {
 		a.putSettings("", shared)
 	}
-	for _, path := range paths {
-		e, err := a.readExport(path)
+	for _, file := range files {
+		path := file.name
+		e, err := a.readExport(file.data)
 		switch {
-		case errors.Is(err, fs.ErrNotExist) && strings.Contains(path, "*"):
-			return errors.New("no host has exported its settings; check that each host is reachable and has the same version of leasehold as this machine")
 		case err != nil:
 			return fmt.Errorf("%s: %w", path, err)
 		case e == nil:
@@ -90,26 +124,24 @@ func (a *Adoption) adopt(paths []string) error {
 	}
 	if len(a.conflicts) > 0 {
 		return fmt.Errorf("nothing was changed, because of conflicts:\n  %s\nuse --prefer ID to keep the version on node ID, or --prefer %s to keep the version in %s\n"+
-			"run the following command with your choice, and then run `leasehold config deliver`:\n  leasehold config adopt%s --prefer ID ./*%s",
-			printable.Lines(strings.Join(a.conflicts, "\n  ")), configDir, a.source(), a.dirFlag(), hostExport)
+			"repeat `leasehold config adopt%s` with your choice, and then run `leasehold config deliver`",
+			printable.Lines(strings.Join(a.conflicts, "\n  ")), configDir, a.source(), a.dirFlag())
 	}
 	for _, e := range a.exports {
 		for _, path := range e.DropIns {
 			a.note("warning: the systemd drop-in %s on %s was not imported, and remains in effect; copy it to each new host yourself", path, e.Node)
 		}
 	}
-	a.noteFormerNodes()
+	if err := a.checkFormerNodes(); err != nil {
+		return err
+	}
 	// A node that was down when the directory was rebuilt has no certificates until the rotation starts.
 	nodes := slices.DeleteFunc(slices.Clone(a.cluster.Nodes), func(node Node) bool { return !a.Out.Has(a.kept(node, "peer.crt")) })
 	return errors.Join(a.addSite(), a.bundles().addBundles(updateBundle, nodes...))
 }
 
-func decodeExport(path string) (*export, error) {
-	data, err := smallfile.ReadUpTo(path, bundle.Limit)
-	if err != nil {
-		return nil, err
-	}
-	e := &export{}
+func decodeExport(data []byte) (e *export, err error) {
+	e = &export{}
 	if err := json.Unmarshal(data, &e.Host); err != nil || e.Node == "" {
 		return nil, errors.New("invalid export: expected the complete output of `leasehold config export`")
 	}
@@ -124,8 +156,8 @@ func decodeExport(path string) (*export, error) {
 }
 
 // readExport returns nil for the export of a retired node, whose host may await its replacement.
-func (a *Adoption) readExport(path string) (*export, error) {
-	e, err := decodeExport(path)
+func (a *Adoption) readExport(data []byte) (*export, error) {
+	e, err := decodeExport(data)
 	if err != nil {
 		return nil, err
 	}
@@ -164,6 +196,9 @@ func (a *Adoption) compare(e *export) error {
 		e.base = e.Installed.Items
 		if next.History, err = a.bundles().builds(e.Node); err != nil || next.Follows(e.Installed) {
 			delete(e.base, bundle.RevokedFile) // only --unrevoke undoes a revocation
+			for _, name := range next.Unseen(e.Installed, bundle.Changed(e.Content.Digests(), next.Files)) {
+				e.base[e.Home.Item(name)] = "unknown" // either side may be newer
+			}
 			return err
 		}
 		return a.compareWithoutBase(e)
@@ -206,16 +241,18 @@ func (a *Adoption) compareWithoutBase(e *export) error {
 	return nil
 }
 
-// noteFormerNodes warns of certificates whose nodes were removed before removals revoked them.
-func (a *Adoption) noteFormerNodes() {
+// checkFormerNodes returns an error for a node that was removed before removals revoked it, or that is a member without being listed.
+func (a *Adoption) checkFormerNodes() error {
 	_, revoked, _ := a.revocations()      // building the bundles reports an error
 	entries, _ := os.ReadDir(a.Place.Dir) // likewise
 	for _, entry := range entries {
 		path := filepath.Join(a.Place.Dir, entry.Name(), "peer.crt")
 		data, _ := a.Out.Read(path)
 		if chain := ca.CertificatesIn(data); len(chain) > 0 && !a.cluster.knows(entry.Name()) && revoked.CheckPeer(chain) == nil {
-			a.note("warning: node %s is not in %s, but its peer certificate is not revoked, so the node can still join the cluster\nif the node is no longer a member, run: leasehold pki revoke%s %s",
-				entry.Name(), siteFile, a.dirFlag(), printable.ShellWord(path))
+			return fmt.Errorf("nothing was changed, because node %s is not in %s, but its peer certificate is not revoked\n"+
+				"  - if the node is a member, add it to that file\n  - otherwise, it could join the cluster again; run: leasehold pki revoke%s %s",
+				printable.Line(entry.Name()), siteFile, a.dirFlag(), printable.ShellWord(path))
 		}
 	}
+	return nil
 }

@@ -43,6 +43,7 @@ type clientUpdate struct {
 }
 
 func (d *Dir) clientUpdate(ctx context.Context, by *ca.Authority, cas []byte) (c *clientUpdate, err error) {
+	d.observeMembers(ctx)
 	never := func(ca.Record) bool { return false }
 	c = &clientUpdate{Dir: d, by: by, cas: cas, replaces: never, recreates: never, present: map[string]bool{}}
 	c.onNodes = sync.OnceValue(func() *revocation.List {
@@ -201,7 +202,7 @@ func (c *clientUpdate) setNodes(file *api.Config, user string) bool {
 	}
 	former := slices.DeleteFunc(ca.ServersIn(file, main.AuthInfo), addedByHand)
 	next, _ := ChooseServers(nil, former, c.withUndone(former)) // former is not empty
-	if len(next) == len(former) && !slices.ContainsFunc(next, func(s kubeconfig.Server) bool { return !slices.Contains(former, s) }) {
+	if sameAddresses(former, next) {
 		return false
 	}
 	template, contexts := *file.Clusters[main.Cluster], maps.Clone(file.Contexts)
@@ -224,7 +225,19 @@ func (c *clientUpdate) setNodes(file *api.Config, user string) bool {
 	return true
 }
 
-// withUndone returns the cluster, in which a server counts as retired if it is a node whose addition was undone.
+// sameAddresses reports whether two lists of contexts lead to the same servers, as after a replacement under the same name.
+func sameAddresses(a, b []kubeconfig.Server) bool {
+	addresses := func(servers []kubeconfig.Server) (all []string) {
+		for _, server := range servers {
+			all = append(all, fmt.Sprint(kubeconfig.IsNode(server.Name), server.URL))
+		}
+		slices.Sort(all)
+		return all
+	}
+	return slices.Equal(addresses(a), addresses(b))
+}
+
+// withUndone returns the cluster, in which a server counts as retired if it is a node whose addition was undone by deleting its entry.
 func (c *clientUpdate) withUndone(servers []kubeconfig.Server) *Cluster {
 	if c.cluster == nil {
 		return nil
@@ -275,7 +288,7 @@ func (c *clientUpdate) issue(record ca.Record) (cert, key []byte, err error) {
 	return c.by.Reissue(&next)
 }
 
-// recreate writes a client's missing file with a new key, below the working directory and without replacing another file.
+// recreate writes a client's missing file with a new key, here or beside --dir, and without replacing another file.
 func (c *clientUpdate) recreate(record ca.Record) error {
 	if c.by == nil {
 		c.noteNotRecreated(record, "that requires the CA's key")
@@ -315,7 +328,8 @@ func (c *clientUpdate) pathFor(record ca.Record) string {
 	if c.sharesPath(record) {
 		return substitute(record)
 	}
-	if filepath.IsLocal(record.File) && !c.Out.Has(record.File) {
+	besideDir := relative(filepath.Dir(record.File), filepath.Join(c.Place.Dir, "..")) == "."
+	if (filepath.IsLocal(record.File) || besideDir) && !c.Out.Has(record.File) {
 		return record.File
 	}
 	name, err := (&ca.Person{User: record.Name()}).FileName()
@@ -324,7 +338,8 @@ func (c *clientUpdate) pathFor(record ca.Record) string {
 	ambiguous := slices.ContainsFunc(c.records, func(other ca.Record) bool {
 		return (other.Name() == record.Name() || other.File == path) && !hasCertificate(history, other)
 	})
-	if err != nil || record.Server == "" || ambiguous || c.Out.Has(path) {
+	foreign := !filepath.IsLocal(relative(".", c.Place.Dir)) // the name may be that of another cluster's client
+	if err != nil || record.Server == "" || ambiguous || foreign || c.Out.Has(path) {
 		return substitute(record)
 	}
 	return path

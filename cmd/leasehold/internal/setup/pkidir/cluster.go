@@ -14,7 +14,6 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/leasehold/leasehold/cmd/internal/kubeconfig"
-	"github.com/leasehold/leasehold/cmd/internal/printable"
 	"github.com/leasehold/leasehold/cmd/internal/smallfile"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/fileset"
 	"github.com/leasehold/leasehold/httpapi/textfile"
@@ -33,6 +32,13 @@ type Cluster struct {
 	Kubeadm   string    `json:"kubeadm,omitempty"` // kubeadm's directory of certificates, unless it is the default
 
 	retired []Node // stored among Nodes
+	waiting []Node // in the bundles of a step, the new nodes whose hosts are not free yet
+
+	// Cluster.observe sets these.
+	observed bool
+	leaving  []Node   // the retired nodes that are still members
+	joining  []string // the IDs of the Nodes that are not members yet
+	unsure   bool     // the members are not known, and none of Nodes needs to be one
 }
 
 type Node struct {
@@ -63,7 +69,7 @@ func (s *Cluster) node(id string) *Node {
 
 // knows reports whether a current or a retired node has this ID.
 func (s *Cluster) knows(id string) bool {
-	return s.node(id) != nil || slices.ContainsFunc(s.retired, func(node Node) bool { return node.ID == id })
+	return s.node(id) != nil || slices.Contains(idsOf(slices.Concat(s.retired, s.waiting)), id)
 }
 
 // setRetiredAside moves the retired nodes out of Nodes.
@@ -148,29 +154,38 @@ func (s *Cluster) add(user string, api Address, joined bool, dir string) {
 	s.Nodes = append(s.Nodes, Node{ID: fmt.Sprint("n", number), API: api, SSHUser: user, Joined: joined})
 }
 
-// split returns the node with an ID, or else the only one on a host of that name, and all others.
-func (s *Cluster) split(id, dir string) (node Node, others []Node, err error) {
-	onHost, previous := slices.Clone(s.Nodes), filepath.Join(dir, siteFile+".previous")
-	if fileset.Exists(previous) { // a repeated command must not replace the replacement
-		onHost = append(onHost, s.retired...)
+// lookUp returns the ID of the node, current or retired, that the user has named by its ID, its host or its address. A current node takes
+// precedence over those that were retired from its host.
+func (s *Cluster) lookUp(name, dir string) (string, error) {
+	if s.knows(name) {
+		return name, nil
 	}
-	if onHost = slices.DeleteFunc(onHost, func(node Node) bool { return node.API.host != id }); len(onHost) == 1 && !s.knows(id) {
-		id = onHost[0].ID
+	for _, nodes := range [][]Node{s.Nodes, s.retired} {
+		if matches := nodesAt(nodes, name); len(matches) == 1 {
+			return matches[0].ID, nil
+		} else if len(matches) > 1 {
+			return "", fmt.Errorf("%q may mean any of the nodes %s; specify an ID", name, strings.Join(idsOf(matches), ", "))
+		}
 	}
-	i := slices.IndexFunc(s.Nodes, func(node Node) bool { return node.ID == id })
-	if i < 0 && s.knows(id) && fileset.Exists(previous) {
-		return node, nil, fmt.Errorf("node %q is already marked as retired, and the last membership change has not finished\n"+
-			"  - to finish the change, run `leasehold config deliver`\n  - to undo it, delete members.sh in --dir and run: mv %s %s", id, printable.ShellWord(previous), printable.ShellWord(filepath.Join(dir, siteFile)))
+	all := s.list(func(n Node) string { return fmt.Sprintf(" %s (%s)", n.ID, n.API) })
+	return "", fmt.Errorf("node %q is not in %s, which lists%s", name, filepath.Join(dir, siteFile), all)
+}
+
+func nodesAt(nodes []Node, name string) []Node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(node Node) bool { return node.API.host != name && node.API.String() != name })
+}
+
+// split returns a current node, named as for lookUp, and all others.
+func (s *Cluster) split(name, dir string) (node Node, others []Node, err error) {
+	id, err := s.lookUp(name, dir)
+	if err != nil {
+		return node, nil, err
 	}
-	if i < 0 && s.knows(id) {
-		return node, nil, fmt.Errorf("node %q is already marked as retired in %s. Do one of the following, and then run `leasehold config deliver`:\n"+
-			"  - to remove the node, run `leasehold cluster remove %[1]s --ignore-not-found`\n  - to keep the node, edit that file: delete the node's \"retired: true\" line, and the entry of any replacement node", id, filepath.Join(dir, siteFile))
-	}
-	if i < 0 {
+	if s.node(id) == nil {
 		all := s.list(func(n Node) string { return fmt.Sprintf(" %s (%s)", n.ID, n.API) })
-		return node, nil, fmt.Errorf("node %q is not in %s, which lists%s", id, filepath.Join(dir, siteFile), all)
+		return node, nil, fmt.Errorf("node %q is already marked as retired in %s, which now lists%s", id, filepath.Join(dir, siteFile), all)
 	}
-	return s.Nodes[i], slices.Concat(s.Nodes[:i], s.Nodes[i+1:]), nil
+	return *s.node(id), without(s.Nodes, id), nil
 }
 
 func (s *Cluster) validate() error {
@@ -215,17 +230,41 @@ func (s *Cluster) url() string {
 	if len(s.Balancers) > 0 {
 		return s.Balancers[0].URL()
 	}
-	return s.Nodes[0].URL()
+	members := slices.DeleteFunc(slices.Clone(s.Nodes), func(node Node) bool { return slices.Contains(s.joining, node.ID) })
+	return slices.Concat(members, s.leaving, s.Nodes)[0].URL()
+}
+
+// observe makes the clients' files fit both the members and cluster.yaml: they also list the retired nodes that are still members, and
+// their current context is a member. If the members are not known, only a node that has founded the cluster is sure to be one.
+func (s *Cluster) observe(list members) {
+	d := s.compare(list)
+	s.observed, s.leaving, s.joining = true, d.leaving, idsOf(slices.Concat(d.joining, d.missing))
+	s.unsure = list == nil && !slices.ContainsFunc(s.Nodes, func(node Node) bool { return !node.Joined })
 }
 
 var numberedID = regexp.MustCompile(`^n[0-9]+$`)
 
 // contextName returns node-4 for n4. If any ID was not chosen by init, it counts the nodes instead.
 func (s *Cluster) contextName(index int) string {
-	if slices.ContainsFunc(s.Nodes, func(node Node) bool { return !numberedID.MatchString(node.ID) }) {
+	nodes := s.listed()
+	if slices.ContainsFunc(nodes, func(node Node) bool { return !numberedID.MatchString(node.ID) }) {
 		return fmt.Sprint("node-", index+1)
 	}
-	return "node-" + strings.TrimPrefix(s.Nodes[index].ID, "n")
+	return "node-" + strings.TrimPrefix(nodes[index].ID, "n")
+}
+
+// listed returns the nodes that have a context, each address once.
+func (s *Cluster) listed() []Node {
+	nodes, formers := slices.Clone(s.Nodes), s.leaving
+	if s.unsure {
+		formers = s.retired
+	}
+	for _, former := range slices.Backward(formers) {
+		if !slices.ContainsFunc(nodes, func(node Node) bool { return node.API == former.API }) {
+			nodes = append(nodes, former)
+		}
+	}
+	return nodes
 }
 
 // WithoutBalancer returns a note for a site of several nodes.
@@ -237,7 +276,7 @@ func (s *Cluster) WithoutBalancer() string {
 // contexts returns the context cluster for a URL, and one for each node.
 func (s *Cluster) contexts(current string) []kubeconfig.Server {
 	all := []kubeconfig.Server{{Name: "cluster", URL: current}}
-	for i, node := range s.Nodes {
+	for i, node := range s.listed() {
 		all = append(all, kubeconfig.Server{Name: s.contextName(i), URL: node.URL()})
 	}
 	return all
@@ -253,12 +292,16 @@ func (s *Cluster) hasNode(server kubeconfig.Server) bool {
 	return slices.ContainsFunc(s.Nodes, func(node Node) bool { return node.API == addressOf(server) })
 }
 
-// hasLost reports whether the server at a URL is, by the contexts of a kubeconfig, a node that has since been removed from the site.
+// hasLost reports whether the server at a URL is, by the contexts of a kubeconfig, a node that is retired or not a member yet.
 func (s *Cluster) hasLost(server kubeconfig.Server, contexts []kubeconfig.Server) bool {
-	return !s.serves(server) && slices.ContainsFunc(contexts, func(node kubeconfig.Server) bool {
+	isAt := func(node Node) bool { return node.API == addressOf(server) }
+	if k := slices.IndexFunc(s.Nodes, isAt); k >= 0 {
+		return slices.Contains(s.joining, s.Nodes[k].ID) && !slices.ContainsFunc(s.leaving, isAt)
+	}
+	return !s.serves(server) && (slices.ContainsFunc(s.retired, isAt) || slices.ContainsFunc(contexts, func(node kubeconfig.Server) bool {
 		return kubeconfig.IsNode(node.Name) && node.URL == server.URL &&
 			!slices.ContainsFunc(s.contexts(""), func(current kubeconfig.Server) bool { return current.Name == node.Name })
-	})
+	}))
 }
 
 // addressOf returns the zero address for a URL that is not valid.

@@ -32,7 +32,10 @@ type Dir struct {
 	plan    plan
 	// onlyCertificates makes bundles ignore the settings, which someone may be editing.
 	onlyCertificates bool
-	git              func() *bundle.Git // see readCheckout
+	// ignoresGitError builds bundles although git has failed. Only their revocations may be installed.
+	ignoresGitError bool
+	git             func() *checkout
+	byInit          bool // see IgnoreSecrets
 }
 
 // Update opens the directory, calls prepare, and then writes all files. Only one such command at a time uses --dir.
@@ -48,19 +51,19 @@ func (d *Dir) Update(stdout, stderr io.Writer, prepare func() error) (err error)
 	if err := prepare(); err != nil {
 		return err
 	}
-	if len(d.plan.spent) > 0 {
-		d.plan.addScript()
+	if err := IgnoreSecrets(&d.Out, d.Place.Dir, d.byInit); err != nil {
+		return err
 	}
-	if err := WriteAndRecord(&d.Out, d.Place.Dir, stderr); err != nil {
+	if err := WriteAndRecord(&d.Out, d.Place.Dir); err != nil {
 		return err
 	}
 	d.printNotes(stderr)
-	if file, ok := stdout.(*os.File); !ok || !term.IsTerminal(int(file.Fd())) || len(d.plan.spent) == 0 { // a reader needs only the next line
-		for _, line := range d.plan.lines() {
+	if file, ok := stdout.(*os.File); !ok || !term.IsTerminal(int(file.Fd())) || !d.plan.needsDelivery { // a reader needs only the next line
+		for _, line := range d.plan.lines {
 			fmt.Fprintln(stdout, line)
 		}
 	}
-	if len(d.plan.spent) > 0 {
+	if d.plan.needsDelivery {
 		fmt.Fprintln(stderr, "no host has changed yet; run:", d.deliverCommand())
 	}
 	return nil
@@ -115,11 +118,6 @@ func (d *Dir) kept(node Node, name string) string {
 func (d *Dir) hasEtcdPort(node Node) bool {
 	return d.Out.Has(d.kept(node, "etcd/server.crt"))
 }
-
-func (d *Dir) script() string { return filepath.Join(d.Place.Dir, "deliver.sh") }
-
-// previousSite has the list of nodes from before a change whose script has not finished.
-func (d *Dir) previousSite() string { return filepath.Join(d.Place.Dir, siteFile+".previous") }
 
 func (d *Dir) dirFlag() string {
 	if d.Place.Dir == "pki" {

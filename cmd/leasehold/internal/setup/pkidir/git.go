@@ -1,97 +1,288 @@
 package pkidir
 
 import (
+	"bytes"
 	"cmp"
+	"context"
+	"crypto/sha1"
 	"crypto/sha256"
 	"crypto/tls"
+	"errors"
 	"fmt"
-	"iter"
+	"maps"
+	"os"
 	"os/exec"
+	"path"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/cmd/internal/printable"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/ca"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/fileset"
 )
 
-// readCheckout returns nil unless git tracks the list of nodes. It fetches the history of a shallow clone, and warns of secrets in the
-// wrong place.
-func (d *Dir) readCheckout() *bundle.Git {
-	git := d.runGit
-	tracked := strings.Split(git("ls-files", "-z"), "\x00")
-	if !slices.Contains(tracked, siteFile) {
-		return nil
-	}
-	history := &bundle.Git{}
-	isShallow := func() bool { return git("rev-parse", "--is-shallow-repository") == "true\n" }
-	if isShallow() {
-		if git("fetch", "--unshallow"); isShallow() {
-			d.note("warning: `git fetch --unshallow` failed in %s, so the hosts may reject changes from this shallow clone; make a full clone (without --depth)", d.Place.Dir)
-		}
-	}
-	for line := range strings.Lines(git("log", "--no-show-signature", "--format=%ct %at %ae %s")) {
-		committed, identity, _ := strings.Cut(line, " ")
-		seconds, _ := strconv.ParseInt(committed, 10, 64)
-		history.Head = cmp.Or(history.Head, time.Unix(seconds, 0).UTC())
-		history.Commits = append(history.Commits, shortDigest(identity))
-	}
-	if history.Commits == nil {
-		return nil
-	}
-	d.addVersions(history)
-	if slices.ContainsFunc(tracked, func(name string) bool { return strings.HasSuffix(name, "ca.key") }) {
-		d.note("warning: git tracks a CA key in %s; see \"Keep pki in git\" in docs/reference/manual-setup.md", d.Place.Dir)
-	}
-	const tokens = "tokens.csv"
-	if shared, err := d.sourceSettings(""); err == nil && !shared.Has("token-auth-file") && d.Out.Has(d.source(tokens)) && !slices.Contains(tracked, configDir+"/"+tokens) {
-		d.note(`warning: git does not track %s, so "leasehold config deliver" from another checkout would remove all static tokens. `+
-			`To block such a delivery, add "token-auth-file: %s" to %s`, d.source(tokens), tokens, d.source(bundle.SettingsFile))
-	}
-	return history
+// gitTimeout limits each git command. One may contact a server, while a revocation waits.
+const gitTimeout = 30 * time.Second
+
+// checkout is what git knows of the directory. All names are relative to the directory.
+type checkout struct {
+	dir     string
+	history *bundle.Git     // nil unless git tracks the list of nodes
+	known   map[string]bool // the files whose changes history covers, also deleted ones, with links resolved
+	err     error           // why no bundle may be built; the first failure of git
 }
 
-func (d *Dir) runGit(arguments ...string) string {
-	out, _ := exec.Command("git", append([]string{"-C", d.Place.Dir, "-c", "core.quotePath=false"}, arguments...)...).Output() // without git, there is no checkout
-	return string(out)
+func (c *checkout) isDirty() bool { return c.history != nil && c.history.Dirty }
+
+// inCheckout reports whether a directory, which need not exist, or one above it has a repository.
+func inCheckout(dir string) bool {
+	for dir = resolved(dir); !fileset.Exists(filepath.Join(dir, ".git")); dir = filepath.Dir(dir) {
+		if dir == filepath.Dir(dir) {
+			return false
+		}
+	}
+	return true
+}
+
+// resolved returns an absolute path, without links if the file exists.
+func resolved(file string) string {
+	file, _ = filepath.Abs(file) // it fails only without a working directory
+	target, _ := filepath.EvalSymlinks(file)
+	return cmp.Or(target, file)
+}
+
+// readCheckout fetches the history of a shallow clone.
+func (d *Dir) readCheckout() *checkout {
+	c := &checkout{dir: d.Place.Dir, known: map[string]bool{}}
+	if !fileset.Exists(c.dir) || !inCheckout(c.dir) {
+		return c
+	}
+	tracked := c.lines("ls-files")
+	if k := slices.IndexFunc(tracked, func(name string) bool { return path.Ext(name) == ".key" }); k >= 0 {
+		c.err = fmt.Errorf("git tracks the private key %s; untrack all keys with: git -C %s rm --cached '*.key'\n"+
+			"if a commit with a key has left this machine, also replace the CAs with `leasehold pki rotate`",
+			printable.Line(filepath.Join(c.dir, tracked[k])), printable.ShellWord(c.dir))
+	}
+	if !slices.Contains(tracked, siteFile) || !c.hasRevision("HEAD") {
+		return c
+	}
+	if c.run("rev-parse", "--is-shallow-repository") == "true\n" {
+		c.run("fetch", "--unshallow")
+	}
+	c.history = &bundle.Git{}
+	for _, line := range c.lines("log", "--no-show-signature", "--format=%ct %at %ae %s") {
+		committed, identity, _ := strings.Cut(line, " ")
+		seconds, _ := strconv.ParseInt(committed, 10, 64)
+		c.history.Head = cmp.Or(c.history.Head, time.Unix(seconds, 0).UTC())
+		c.history.Commits = append(c.history.Commits, shortDigest(identity+"\n"))
+	}
+	paths := slices.Concat([]string{configDir, siteFile, bundle.RevokedFile, "*ca.crt"}, c.linkTargets(d))
+	c.checkSubmodules(paths)
+	c.addVersions(paths)
+	c.addFirst()
+	return c
+}
+
+// runGit ignores the variables with which a hook of git selects its own repository.
+func runGit(dir string, arguments ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), gitTimeout)
+	defer cancel()
+	command := exec.CommandContext(ctx, "git", slices.Concat([]string{"-C", dir, "-c", "core.quotePath=false"}, arguments)...)
+	command.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool {
+		name, _, _ := strings.Cut(variable, "=")
+		return slices.Contains([]string{"GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_COMMON_DIR", "GIT_OBJECT_DIRECTORY",
+			"GIT_ALTERNATE_OBJECT_DIRECTORIES", "GIT_QUARANTINE_PATH"}, name)
+	})
+	var stderr bytes.Buffer
+	command.Stderr, command.WaitDelay = &stderr, time.Second
+	out, err := command.Output()
+	if err != nil {
+		err = fmt.Errorf("%s is in a git repository, but `git %s` failed: %w\n%s", printable.Line(dir), arguments[0], cmp.Or(ctx.Err(), err),
+			printable.Lines(strings.TrimSpace(stderr.String())))
+	}
+	return string(out), err
+}
+
+// run returns the output of git, or sets err.
+func (c *checkout) run(arguments ...string) string {
+	out, err := runGit(c.dir, arguments...)
+	c.err = cmp.Or(c.err, err)
+	return out
+}
+
+func (c *checkout) lines(arguments ...string) []string {
+	return strings.FieldsFunc(c.run(arguments...), func(r rune) bool { return r == '\n' })
+}
+
+func (c *checkout) hasRevision(name string) bool {
+	_, err := runGit(c.dir, "rev-parse", "--quiet", "--verify", name)
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 1 {
+		c.err = cmp.Or(c.err, err)
+	}
+	return err == nil
 }
 
 func shortDigest(text string) string { return fmt.Sprintf("%.6x", sha256.Sum256([]byte(text))) }
 
+// nameOf returns the name under which git may know a file.
+func (c *checkout) nameOf(file string) string { return relative(resolved(c.dir), resolved(file)) }
+
+// linkTargets returns the directories and files of this repository to which links in configDir lead.
+func (c *checkout) linkTargets(d *Dir) (targets []string) {
+	top := strings.TrimSuffix(c.run("rev-parse", "--show-toplevel"), "\n")
+	names, _ := d.Out.List(d.source()) // building a bundle reports an error
+	for _, name := range names {
+		for ; name != "."; name = path.Dir(name) {
+			info, err := os.Lstat(d.source(name))
+			if err == nil && info.Mode()&os.ModeSymlink != 0 && filepath.IsLocal(relative(top, resolved(d.source(name)))) {
+				targets = append(targets, c.nameOf(d.source(name)))
+			}
+		}
+	}
+	slices.Sort(targets)
+	return slices.Compact(targets)
+}
+
+// checkSubmodules sets err if a submodule is an empty directory, which would look like a removal of its files.
+func (c *checkout) checkSubmodules(paths []string) {
+	for _, line := range c.lines(append([]string{"ls-files", "--stage", "--"}, paths...)...) {
+		_, name, _ := strings.Cut(line, "\t")
+		if dir := filepath.Join(c.dir, name); strings.HasPrefix(line, "160000 ") && !fileset.Exists(filepath.Join(dir, ".git")) {
+			c.err = cmp.Or(c.err, fmt.Errorf("the git submodule %s is not checked out; run: git -C %s submodule update --init --recursive",
+				printable.Line(dir), printable.ShellWord(c.dir)))
+		}
+	}
+}
+
 // addVersions sets Versions, Uncommitted and Dirty. A version includes how often its file has had that content, so that an earlier one does
 // not stand in for an uncommitted revert.
-func (d *Dir) addVersions(history *bundle.Git) {
+func (c *checkout) addVersions(paths []string) {
 	base, identity, times := "HEAD", []string{"log", "--no-show-signature", "--format=%at %ae %s"}, map[string]int{}
-	if strings.Contains(d.runGit(append(identity, "HEAD..@{upstream}")...), d.runGit(append(identity, "-1")...)) {
+	_, noUpstream := runGit(c.dir, "rev-parse", "--verify", "@{upstream}")
+	if noUpstream == nil && strings.Contains(c.run(append(identity, "HEAD..@{upstream}")...), c.run(append(identity, "-1")...)) {
 		base = "@{upstream}" // HEAD amends a pushed commit, so Commits cannot tell them apart
 	}
-	list := func(command ...string) iter.Seq[string] {
-		return strings.Lines(d.runGit(append(command, "--", configDir, siteFile, bundle.RevokedFile, "*ca.crt")...))
-	}
+	list := func(command ...string) []string { return c.lines(slices.Concat(command, []string{"--"}, paths)...) }
+	prefix := strings.TrimSuffix(c.run("rev-parse", "--show-prefix"), "\n")
+	local := func(fromTop string) string { return relative("/"+prefix, "/"+fromTop) }
 	add := func(name, blob string) {
-		key := name + strings.Trim(blob, "0\n") // a deleted file has zeros in the log, and no hash
+		key := name + "\n" + strings.Trim(blob, "0\n") // a deleted file has zeros in the log, and no hash
 		times[key]++
-		history.Versions = append(history.Versions, shortDigest(fmt.Sprint(times[key], key)))
+		c.history.Versions = append(c.history.Versions, shortDigest(fmt.Sprint(times[key], key)))
+		c.known[name] = !fileset.Exists(filepath.Join(c.dir, name)) // one that exists may be ignored by now
 	}
-	for line := range list("log", "--no-show-signature", "--format=", "--raw", "--no-abbrev", "--no-renames", "--relative", base) {
+	for _, line := range list("log", "--no-show-signature", "--format=", "--raw", "--no-abbrev", "--no-renames", "--no-relative", base) {
 		if change, name, ok := strings.Cut(line, "\t"); ok {
-			add(name, strings.Fields(change)[3])
+			add(local(name), strings.Fields(change)[3])
 		}
 	}
-	committed := len(history.Versions)
-	for _, command := range [][]string{{"diff", "--name-only", "--no-renames", "--relative", base}, {"ls-files", "--others", "--exclude-standard"}} {
-		for name := range list(command...) {
-			add(name, d.runGit("hash-object", "--", strings.TrimSuffix(name, "\n")))
+	committed := len(c.history.Versions)
+	for _, name := range list("diff", "--name-only", "--no-renames", "--no-relative", "--ignore-submodules=none", base) {
+		add(local(name), c.hash(local(name)))
+	}
+	untracked := list("ls-files", "--others", "--exclude-standard")
+	for _, name := range untracked {
+		add(name, c.hash(name))
+	}
+	c.history.Uncommitted = c.history.Versions[committed:]
+	c.history.Dirty = len(c.history.Uncommitted) > 0
+	for _, name := range slices.Concat(untracked, list("ls-files", "--recurse-submodules")) {
+		c.known[name] = true
+	}
+}
+
+// hash returns what the log will show for a file once it is committed. For a submodule with changes of its own, no log will.
+func (c *checkout) hash(name string) string {
+	info, err := os.Lstat(filepath.Join(c.dir, name))
+	switch {
+	case err != nil:
+		return ""
+	case info.Mode()&os.ModeSymlink != 0:
+		target, _ := os.Readlink(filepath.Join(c.dir, name)) // without it, the version matches no commit
+		return blobID([]byte(target))
+	case info.IsDir():
+		return c.run("-C", name, "rev-parse", "HEAD") + c.run("-C", name, "status", "--porcelain")
+	}
+	return c.run("hash-object", "--", name)
+}
+
+// blobID returns the name that git gives to the content of a file, by default.
+func blobID(data []byte) string {
+	return fmt.Sprintf("%x", sha1.Sum(fmt.Appendf(nil, "blob %d\x00%s", len(data), data)))
+}
+
+// addFirst sets First, from the commit that added the list of nodes.
+func (c *checkout) addFirst() {
+	commits := c.lines("log", "--no-show-signature", "--no-follow", "--format=%H", "--", siteFile)
+	if len(commits) == 0 {
+		return
+	}
+	blobs := map[string]string{}
+	for _, line := range c.lines("ls-tree", "-r", commits[len(commits)-1], "--", configDir, siteFile, bundle.RevokedFile) {
+		entry, name, _ := strings.Cut(line, "\t")
+		blobs[name] = entry[strings.LastIndex(entry, " ")+1:]
+	}
+	c.history.First = sourceDigest(blobs)
+}
+
+// sourceOutsideGit returns what Git.First would be if the directory were committed now.
+func (d *Dir) sourceOutsideGit() string {
+	names, _ := d.Out.List(d.source()) // applySource reports an error
+	for k, name := range names {
+		names[k] = path.Join(configDir, name)
+	}
+	blobs := map[string]string{}
+	for _, name := range append(names, siteFile, bundle.RevokedFile) {
+		if data, err := d.Out.Read(filepath.Join(d.Place.Dir, name)); err == nil {
+			blobs[name] = blobID(data)
 		}
 	}
-	history.Uncommitted = history.Versions[committed:]
-	history.Dirty = len(history.Uncommitted) > 0
+	return sourceDigest(blobs)
+}
+
+// sourceDigest identifies the settings, without the files that stay out of git.
+func sourceDigest(blobs map[string]string) string {
+	maps.DeleteFunc(blobs, func(name, _ string) bool { return fileset.IsHidden(name) || matchesAny(dirRules, name) })
+	return shortDigest(fmt.Sprint(blobs)) // fmt sorts maps
+}
+
+// gitFor returns the history for a node's bundle, nil outside git.
+func (d builder) gitFor(node Node) (*bundle.Git, error) {
+	c := d.git()
+	if c.err != nil && !d.ignoresGitError {
+		return nil, c.err
+	}
+	if c.history == nil || c.err != nil {
+		return nil, nil
+	}
+	sources, err := d.sourceFiles(node)
+	history, home := *c.history, d.cluster.home(node)
+	sources[tokensFile] = cmp.Or(sources[tokensFile], d.source(tokensFile)) // even if it is missing, the host may have one
+	for name, file := range sources {
+		if c.known[c.nameOf(file)] {
+			continue
+		}
+		if path.Ext(name) == ".env" {
+			history.Unversioned = append(history.Unversioned, path.Join(bundle.ProxyDir, name))
+		}
+		history.Unversioned = append(history.Unversioned, home.Name(name))
+	}
+	for _, file := range []string{d.source(bundle.SettingsFile), d.source(node.ID, bundle.SettingsFile)} {
+		if fileset.Exists(file) && !c.known[c.nameOf(file)] {
+			history.Unversioned = append(history.Unversioned, home.Name(bundle.SettingsFile))
+		}
+	}
+	slices.Sort(history.Unversioned)
+	return &history, err
 }
 
 // leavesToHost reports whether bundles omit a node's key pair, because a checkout has its certificate without the matching key.
 func (d *Dir) leavesToHost(base string) bool {
-	if d.git() == nil {
+	if d.git().history == nil && d.git().err == nil {
 		return false
 	}
 	files := ca.KeyPairAt(base)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,12 +29,14 @@ type Membership struct {
 	NoPackage bool
 	Join      bool
 	Adopt     bool
-	Replace   string // ID of a node
-	Remove    string // likewise
+	// IDs, hosts or addresses of nodes.
+	Replace, Remove, Keep []string
 
-	members []Node // those of the cluster that were there before
-	former  *Node  // the one that is replaced or removed, or nil; it is in neither Cluster.Nodes nor members
-	trusted *ca.Separation
+	members  []Node  // those of the cluster that were there before, and stay
+	retired  []Node  // those that this run has retired
+	restored []Node  // those whose retirement it has undone
+	running  members // of the cluster, if it has a quorum
+	trusted  *ca.Separation
 }
 
 // Run adds the files and the steps for the hosts, or for the removal.
@@ -42,11 +45,18 @@ func (m *Membership) Run(ctx context.Context, hosts []string) error {
 	if err := m.Place.Validate(); err != nil {
 		return err
 	}
+	m.byInit = true
 	if m.Adopt {
 		return m.adoptHosts(hosts)
 	}
-	if m.Place.Given("remove") {
-		return m.removeNode(ctx, hosts)
+	if m.cluster != nil && (m.Join || len(m.Replace)+len(m.Remove)+len(m.Keep) > 0) {
+		m.running, _ = m.askMembers(ctx) // a change can be prepared without the cluster, as before a restore
+		if m.running != nil {
+			m.markInstalled()
+		}
+	}
+	if m.Place.Given("remove") || m.Place.Given("keep") {
+		return m.removeAndKeep(ctx, hosts)
 	}
 	if err := m.chooseNodes(hosts); err != nil {
 		return err
@@ -67,18 +77,35 @@ func (m *Membership) Run(ctx context.Context, hosts []string) error {
 	} else if err := m.inheritSettings(added[0]); err != nil {
 		return err
 	}
-	m.tell(added)
-	if err := errors.Join(m.bundles().addBundles(firstBundle, added...), m.addSite()); err != nil {
+	if err := m.addSite(); err != nil {
 		return err
 	}
-	if m.Join && len(m.members) == 0 {
-		return errors.Join(m.addRestoreSteps(added[0]), m.updateClients(ctx))
+	restores := m.Join && len(m.members) == 0 && !m.running.responds(m.retired[0].ID)
+	if m.adopted() || restores { // otherwise, the delivery first imports the settings
+		if err := m.addFirstBundles(added); err != nil {
+			return err
+		}
+	}
+	m.tell(added)
+	if restores {
+		m.addRestoreSteps(added[0])
+		return m.updateClients(ctx)
 	}
 	if m.Join {
 		return errors.Join(m.addChangeSteps(added), m.updateClients(ctx))
 	}
 	m.addFirstSteps()
 	return nil
+}
+
+func (m *Membership) addFirstBundles(added []Node) error {
+	for _, node := range added {
+		m.note("wrote %s, with the keys of node %s", node.fileName(firstBundle), node.ID)
+		if !m.adopted() {
+			m.noteDefaultSettings(node)
+		}
+	}
+	return m.bundles().addBundles(firstBundle, added...)
 }
 
 func (m *Membership) openAuthorities() error {
@@ -91,6 +118,10 @@ func (m *Membership) openAuthorities() error {
 		return err
 	}
 	m.trusted = ca.Separate(clients, peers)
+	removed := ca.CertificatesIn(m.removedCAs()) // until a rotation ends, the CA's file has one for verifying the nodes
+	m.trusted.Users.Trusted = slices.DeleteFunc(m.trusted.Users.Trusted, func(c *x509.Certificate) bool {
+		return c != clients.Cert && slices.ContainsFunc(removed, c.Equal)
+	})
 	return m.trusted.Check()
 }
 
@@ -138,7 +169,10 @@ func (m *Membership) addEtcdPort(node Node, server x509.Certificate) error {
 	if len(etcdCAs) == 0 {
 		return fmt.Errorf("%s contains no certificate", files.Cert)
 	}
-	by := m.trusted.Users.By
+	by, err := m.Place.Servers(m.trusted.Users.By)
+	if err != nil {
+		return err
+	}
 	if !fileset.Exists(files.Key) {
 		m.note("etcd's CA key %s does not exist, so the certificates for the nodes' etcd ports are signed by the CA %s instead. Put both that CA and etcd's CA in kube-apiserver's --etcd-cafile", files.Key, by.Files.Cert)
 	} else if by, err = ca.OpenAuthority(files); err != nil {
@@ -162,22 +196,26 @@ func (d *Dir) addAdmin(by *ca.Authority, trusted []byte) error {
 // tell notes what is written, and what the cluster will not survive.
 func (m *Membership) tell(added []Node) {
 	for _, node := range added {
-		m.note("wrote %s, with the keys of node %s", node.fileName(firstBundle), node.ID)
 		if node.API.port < firstFreePort {
-			m.note("warning: node %s needs CAP_NET_BIND_SERVICE for port %d; see docs/operations/service.md", node.ID, node.API.port)
+			m.note("node %s needs CAP_NET_BIND_SERVICE for port %d; see docs/operations/install.md", node.ID, node.API.port)
 		}
 	}
-	if m.former != nil {
-		m.note("marked node %s (on %s) as retired in %s; the next delivery removes the node and revokes its certificates", m.former.ID, m.former.API.host, filepath.Join(m.Place.Dir, siteFile))
+	for _, node := range m.retired {
+		m.note("marked node %s (on %s) as retired in %s; the next delivery removes the node and revokes its certificates", node.ID, node.API.host, filepath.Join(m.Place.Dir, siteFile))
 	}
-	if !m.Join && m.former == nil {
+	for _, node := range m.restored {
+		m.note("node %s (on %s) is no longer marked as retired", node.ID, node.API.host)
+	}
+	if len(m.members)+len(m.retired) > 0 {
+		m.tellUndo(added)
+	} else {
 		m.note("wrote %s, which has all permissions\nwrote %s, with the CA keys. Keep this directory secret. You need it for new clients, new nodes and renewals", adminFile, m.Place.Dir)
 	}
 	switch count := len(m.cluster.Nodes); {
 	case count < 3:
 		m.note("warning: with fewer than 3 nodes, the cluster is unavailable if any node fails")
 	case count%2 == 0:
-		m.note("warning: %d nodes tolerate the same number of failures as %d nodes; use an odd number", count, count-1)
+		m.note("note: %d nodes tolerate the same number of failures as %d nodes; use an odd number", count, count-1)
 	}
 	if len(m.cluster.Balancers) == 0 && len(m.cluster.Nodes) > 1 && m.Kubeadm == "" && len(m.members) == 0 {
 		m.note("note: %s points kubectl at the first node only; if that node is down, use kubectl --context %s", adminFile, m.cluster.contextName(1))

@@ -34,6 +34,7 @@ func (k *Kubeconfig) Run(ctx context.Context, path string) error {
 	if err := k.findFormer(); err != nil {
 		return err
 	}
+	k.observeMembers(ctx)
 	proxy := LocalProxy{Cluster: k.cluster, Kubeconfig: path}
 	contexts, err := k.chooseContexts(proxy)
 	if err != nil {
@@ -240,11 +241,15 @@ func (s *Cluster) recordedServers(record ca.Record) []kubeconfig.Server {
 	if s != nil && slices.ContainsFunc(s.retired, func(node Node) bool { return node.URL() == record.Server }) {
 		return s.contexts(s.url())
 	}
+	servers, _ := ChooseServers(nil, contextsIn(record), s) // it has a former server
+	return servers
+}
+
+func contextsIn(record ca.Record) []kubeconfig.Server {
 	servers := []kubeconfig.Server{{Name: "cluster", URL: record.Server}}
 	for _, name := range slices.Sorted(maps.Keys(record.Nodes)) {
 		servers = append(servers, kubeconfig.Server{Name: name, URL: record.Nodes[name]})
 	}
-	servers, _ = ChooseServers(nil, servers, s) // it has a former server
 	return servers
 }
 

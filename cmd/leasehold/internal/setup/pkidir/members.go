@@ -8,8 +8,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
-	"github.com/leasehold/leasehold/cmd/internal/kubeconfig"
+	"github.com/leasehold/leasehold/cmd/internal/printable"
 	"github.com/leasehold/leasehold/cmd/internal/revocation"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/fileset"
@@ -24,8 +25,8 @@ func (m *Membership) chooseNodes(hosts []string) (err error) {
 		return errors.New("--dir must not be empty")
 	}
 	replacing := m.Place.Given("replace")
-	if replacing && len(hosts) > 1 {
-		return errors.New("--replace takes exactly one host; replace one node at a time")
+	if replacing && (len(hosts) > 1 || len(m.Replace) != 1) {
+		return errors.New("--replace takes exactly one node and one host; run the command once for each replacement")
 	}
 	m.Join = m.Join || replacing
 	switch {
@@ -41,7 +42,8 @@ func (m *Membership) chooseNodes(hosts []string) (err error) {
 		m.Kubeadm = m.recallKubeadm(m.Kubeadm)
 	case m.cluster != nil || hasNodes(m.Place.Dir):
 		return fmt.Errorf("%s already belongs to a cluster, so nothing was changed\n  - use --join to add a node, or --replace to replace a node\n"+
-			"  - use `leasehold pki bundle` to re-create a lost HOST.tar\n  - use another directory for a second cluster", m.Place.Dir)
+			"  - use `leasehold pki bundle` to re-create a lost HOST.tar\n  - use another directory for a second cluster\n"+
+			"  - if the cluster has never run, delete %[1]s, %s and the bundles to start over", m.Place.Dir, adminFile)
 	default:
 		m.cluster = &Cluster{NoPackage: m.NoPackage}
 	}
@@ -61,20 +63,20 @@ func (m *Membership) chooseNodes(hosts []string) (err error) {
 		m.cluster.Balancers = append(m.cluster.Balancers, at)
 	}
 	if replacing {
-		former, others, err := m.cluster.split(m.Replace, m.Place.Dir)
-		if err != nil && m.cluster.knows(m.Replace) && len(m.members) == 1 && len(m.memberScripts()) == 0 {
-			return fmt.Errorf("--replace: %s is already retired, and the only node is now %s at %s\n"+
-				"continue with the remaining commands of \"Restore on a new host\" in docs/operations/disaster-recovery.md\nif the new host is lost too, use --replace %[2]s", m.Replace, m.members[0].ID, m.members[0].API)
+		former, others, err := m.cluster.split(m.Replace[0], m.Place.Dir)
+		if id, unknown := m.cluster.lookUp(m.Replace[0], m.Place.Dir); unknown == nil && m.cluster.node(id) == nil {
+			return fmt.Errorf("--replace: %w\n  - to finish that change, run `%s`, or continue with \"Restore on a new host\" in docs/operations/disaster-recovery.md\n"+
+				"  - if its new host was mistyped or is lost too, name that host's node in --replace", err, m.deliverCommand())
 		}
 		if err != nil {
 			return fmt.Errorf("--replace: %w", err)
 		}
-		if len(others) == 0 && m.Kubeadm != "" {
+		if len(others) == 0 && m.Kubeadm != "" && !m.running.responds(former.ID) {
 			return fmt.Errorf("--replace: cannot replace %s, the only node of a cluster that uses --kubeadm. Instead:\n  1. give the new host the name and address of the old host\n"+
 				"  2. run `leasehold pki bundle %[1]s`, and install the bundle on the new host\n  3. run `leasehold snapshot restore` there before you start the node", former.ID)
 		}
-		m.former, m.members = &former, others
-		m.retireFormer()
+		m.retire(former.ID)
+		m.members = others
 	}
 	if count := len(m.members) + len(hosts); count > maxNodes {
 		return fmt.Errorf("too many hosts (%d): specify at most %d, usually 3 or 5", count, maxNodes)
@@ -94,20 +96,24 @@ func (m *Membership) addHost(text string) error {
 	}
 	for _, member := range m.members {
 		if member.API.sameHost(at) && (member.API.port == at.port || !m.cluster.NoPackage) {
-			if fileset.Exists(m.previousSite()) && fileset.Exists(m.script()) && member.Joined {
-				return fmt.Errorf("%s is already node %s, and the last membership change has not finished\n  - to finish the change, run %s\n  - to undo it: %s",
-					member.API, member.ID, m.deliverCommand(), m.undoCommand(m.previousSite(), m.memberScripts()...))
+			if member.Joined && !m.running.has(member.ID) {
+				return fmt.Errorf("%s is already node %s\n  - to finish adding it, run: %s\n  - to undo that, run: leasehold init%s --remove %[2]s\n"+
+					"  - if the host was reinstalled or lost its data, use --replace %[2]s", member.API, member.ID, m.deliverCommand(), m.placeFlags())
 			}
 			return fmt.Errorf("%s is already node %s\n  - if the host was reinstalled or lost its data, use --replace %[2]s\n"+
 				"  - if only the node's configuration or its bundle (HOST.tar) is lost, see `leasehold pki bundle --help`", member.API, member.ID)
 		}
 	}
-	if m.former != nil && m.former.API.sameHost(at) {
-		user = cmp.Or(user, m.former.SSHUser)
+	former := Node{}
+	if len(m.retired) > 0 {
+		former = m.retired[0]
+	}
+	if former.API.sameHost(at) {
+		user = cmp.Or(user, former.SSHUser)
 	}
 	m.cluster.add(user, at, m.Join, m.Place.Dir)
-	if m.former != nil && m.former.API == at {
-		m.cluster.Nodes[len(m.cluster.Nodes)-1].Peer = m.former.Peer
+	if former.API == at {
+		m.cluster.Nodes[len(m.cluster.Nodes)-1].Peer = former.Peer
 	}
 	return nil
 }
@@ -118,81 +124,145 @@ func hasNodes(dir string) bool {
 	return slices.ContainsFunc(entries, func(entry os.DirEntry) bool { return fileset.Exists(filepath.Join(dir, entry.Name(), "peer.crt")) })
 }
 
-func (m *Membership) removeNode(ctx context.Context, hosts []string) error {
+// removeAndKeep retires nodes, and undoes the retirement of others. Repeating it changes nothing.
+func (m *Membership) removeAndKeep(ctx context.Context, hosts []string) error {
 	switch {
-	case len(hosts) > 0 || m.Join || m.Replace != "":
-		return errors.New("--remove takes one node at a time, and cannot be used with extra arguments, --join or --replace")
+	case len(hosts) > 0 || m.Join || m.Place.Given("replace"):
+		return errors.New("--remove and --keep cannot be used with extra arguments, --join or --replace; repeat the flag for each node")
+	case len(m.Remove)+len(m.Keep) == 0:
+		return errors.New("--remove and --keep must not be empty")
 	case m.cluster == nil:
 		return errNoSite(m.Place.Dir)
 	}
-	former, others, err := m.cluster.split(m.Remove, m.Place.Dir)
-	if err != nil {
-		return fmt.Errorf("--remove: %w", err)
+	var removed, kept []string
+	for _, name := range m.Remove {
+		id, err := m.cluster.lookUp(name, m.Place.Dir)
+		if err != nil {
+			return fmt.Errorf("--remove: %w", err)
+		}
+		removed = append(removed, id)
 	}
-	if len(others) == 0 {
-		return fmt.Errorf("--remove: %s is the only node, so it cannot be removed", former.ID)
+	for _, name := range m.Keep {
+		if retired := nodesAt(m.cluster.retired, name); len(retired) == 1 && !m.cluster.knows(name) { // not its replacement
+			name = retired[0].ID
+		}
+		id, err := m.cluster.lookUp(name, m.Place.Dir)
+		if err != nil {
+			return fmt.Errorf("--keep: %w", err)
+		}
+		if slices.Contains(removed, id) {
+			return fmt.Errorf("--keep and --remove both name the node %s", id)
+		}
+		kept = append(kept, id)
 	}
-	m.former, m.members = &former, others
-	m.retireFormer()
+	for _, id := range removed {
+		m.retire(id)
+	}
+	for _, id := range kept {
+		if err := m.unretire(ctx, id); err != nil {
+			return fmt.Errorf("--keep: %w", err)
+		}
+	}
+	if len(m.cluster.Nodes) == 0 {
+		return errors.New("--remove: the only node of a cluster cannot be removed")
+	}
+	if err := m.cluster.validate(); err != nil {
+		return fmt.Errorf("--keep: %w; also name its replacement in --remove", err)
+	}
+	m.members = m.cluster.Nodes
+	m.removeBundles(m.retired, firstBundle, updateBundle)
 	m.tell(nil)
 	return errors.Join(m.addSite(), m.addChangeSteps(nil), m.updateClients(ctx))
 }
 
-// updateClients gives the clients' files the new list of nodes, and warns of the clients that depend on getting theirs.
-func (m *Membership) updateClients(ctx context.Context) error {
-	by, _ := m.Place.Clients()                                 // only a missing file needs it
-	cas, _ := m.Out.Read(m.kept(m.cluster.Nodes[0], "ca.crt")) // building the bundles reports an error
-	c, err := m.clientUpdate(ctx, by, cas)
-	if err != nil {
-		return err
+// retire does nothing for a node that is retired already.
+func (m *Membership) retire(id string) {
+	if node := m.cluster.node(id); node != nil {
+		node.Retired = true
+		m.retired = append(m.retired, *node)
+		m.cluster.setRetiredAside()
 	}
-	listsNodes := func(record ca.Record) bool {
-		return isUnexpired(record) && slices.ContainsFunc(m.cluster.recordedServers(record), m.cluster.hasNode)
+}
+
+// unretire does nothing for a node that is not retired.
+func (m *Membership) unretire(ctx context.Context, id string) error {
+	k := slices.Index(idsOf(m.cluster.retired), id)
+	if k < 0 {
+		return nil
 	}
-	c.recreates = listsNodes
-	if err := c.run(); err != nil {
-		return err
-	}
-	added, _ := m.records() // clientUpdate has read them
-	added = slices.DeleteFunc(added, func(record ca.Record) bool { return record.Kind() != revocation.Node })
-	warned := map[string]bool{}
-	for _, record := range c.records { // a client may still have any valid certificate, and the nodes that were members when it was issued
-		if warned[record.File] || !listsNodes(record) || record.Revoked(c.revoked) || slices.Contains(m.cluster.Balancers, addressOf(kubeconfig.Server{URL: record.Server})) {
-			continue
-		}
-		var known, unknown []string
-		for _, node := range m.cluster.Nodes {
-			if !node.Joined || slices.ContainsFunc(added, func(peer ca.Record) bool { return peer.Name() == node.ID && !peer.Time.After(record.Time) }) {
-				known = append(known, node.ID)
-			} else {
-				unknown = append(unknown, node.ID)
-			}
-		}
-		if warned[record.File] = len(known) < 2 && len(unknown) > 0; warned[record.File] {
-			m.note("warning: copies of %s that were made before node %s was added contain only %d of the %d members. Clients with those copies cannot fail over, so give them the updated file",
-				record.File, unknown[0], len(known), len(m.cluster.Nodes))
+	node := m.cluster.retired[k]
+	if m.running != nil && !m.running.has(id) {
+		revoked, _ := askRevocations(ctx, &m.Dir, m.clientCA()) // otherwise, the hosts reject the change
+		if revoked.Covers(revocation.Entry{Kind: revocation.Node, Name: id}) {
+			return fmt.Errorf("a delivery has already removed and revoked %s; to add a new node on its host, run: leasehold init%s --join %s",
+				id, m.placeFlags(), printable.ShellWord(node.login(node.API.String())))
 		}
 	}
+	node.Retired = false
+	m.cluster.retired, m.restored = without(m.cluster.retired, id), append(m.restored, node)
+	m.cluster.Nodes = append(m.cluster.Nodes, node)
+	slices.SortStableFunc(m.cluster.Nodes, compareIDs)
 	return nil
 }
 
-func (m *Membership) retireFormer() {
-	m.cluster.node(m.former.ID).Retired = true
-	m.cluster.setRetiredAside()
+// compareIDs puts n10 after n9.
+func compareIDs(a, b Node) int { return cmp.Or(len(a.ID)-len(b.ID), strings.Compare(a.ID, b.ID)) }
+
+// tellUndo prints the command that undoes this run.
+func (m *Membership) tellUndo(added []Node) {
+	flags := ""
+	for _, node := range slices.Concat(added, m.restored) {
+		flags += " --remove " + node.ID
+	}
+	for _, node := range m.retired {
+		flags += " --keep " + node.ID
+	}
+	if flags != "" {
+		m.note("to undo this before the cluster has changed: leasehold init%s%s", m.placeFlags(), flags)
+	}
 }
 
-// inheritSettings gives a node the own settings of the one that it replaces on the same host.
+// updateClients gives the clients' files the members and the new nodes. It re-creates those that were moved to their clients.
+func (m *Membership) updateClients(ctx context.Context) error {
+	c, err := m.memberUpdate(ctx, m.running)
+	if err != nil {
+		return err
+	}
+	c.recreates = func(record ca.Record) bool {
+		next := m.cluster.recordedServers(record)
+		return isUnexpired(record) && slices.ContainsFunc(next, m.cluster.hasNode) && !sameAddresses(contextsIn(record), next)
+	}
+	return c.run()
+}
+
+// followMembers updates the nodes in the clients' files that are here.
+func (d *Dir) followMembers(ctx context.Context, list members) error {
+	c, err := d.memberUpdate(ctx, list)
+	if err != nil {
+		return err
+	}
+	return c.run()
+}
+
+func (d *Dir) memberUpdate(ctx context.Context, list members) (*clientUpdate, error) {
+	d.cluster.observe(list)
+	cas, _ := d.Out.Read(d.kept(d.cluster.Nodes[0], "ca.crt")) // building the bundles reports an error
+	return d.clientUpdate(ctx, d.clientCA(), cas)
+}
+
+// inheritSettings gives a node the own settings of the one that it replaces at the same address. On another host they may be wrong.
 func (m *Membership) inheritSettings(node Node) error {
-	if m.former == nil {
+	if len(m.retired) == 0 {
 		return nil
 	}
-	names, err := m.Out.List(m.source(m.former.ID))
-	if node.API != m.former.API && len(names) > 0 {
-		m.note("warning: the new node %s has a different address than the node it replaces, so it does not inherit the settings in %s", node.ID, m.source(m.former.ID))
+	former := m.retired[0]
+	names, err := m.Out.List(m.source(former.ID))
+	if node.API != former.API && len(names) > 0 {
+		m.note("the new node %s has a different address than the node it replaces, so it gets the shared settings, without those in %s", node.ID, m.source(former.ID))
 		return err
 	}
 	for _, name := range names {
-		data, err := m.Out.Read(m.source(m.former.ID, name))
+		data, err := m.Out.Read(m.source(former.ID, name))
 		if err != nil {
 			return err
 		}

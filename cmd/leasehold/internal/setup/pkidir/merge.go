@@ -111,7 +111,7 @@ func (a *Adoption) adoptOwn(e *export, item string) (done bool, err error) {
 		a.Out.Put(a.kept(*e.node, name), data, 0o644)
 		a.note("adopted %s from node %s as %s", strings.TrimPrefix(item, "../"), e.Node, a.kept(*e.node, name))
 	case isKey && (key == "id" || key == "revocation-file"), item == bundle.RevokedFile, item == proxyKubeconfig, strings.HasPrefix(item, "../"):
-		a.note("warning: %s is a generated file, so `leasehold config deliver` will overwrite the changes made to it on node %s", strings.TrimPrefix(item, "../"), e.Node)
+		a.note("%s is a generated file, so `leasehold config deliver` will replace it on node %s, which keeps a copy", strings.TrimPrefix(item, "../"), e.Node)
 	default:
 		return false, nil
 	}

@@ -1,81 +1,88 @@
 package pkidir
 
 import (
-	"context"
-	"fmt"
-	"io"
+	"errors"
+	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
 )
 
-// A command that needs more than new bundles saves its steps as a script. config deliver without arguments does that work too. It takes only
-// the IDs from a script and never runs it, because the directory may have been copied or moved.
+// pendingDir, in --dir, has the requests for the next delivery that it cannot derive from the hosts and the members. They belong to this
+// copy of the directory, so git ignores them.
+const pendingDir = "pending"
 
-var (
-	memberFlag = regexp.MustCompile(` --(add|remove) ([a-z0-9.-]+)`)
-	adoptStep  = regexp.MustCompile(`(?m)^leasehold config adopt.*?(?: --prefer (\S+))? \./\*`)
+const (
+	// pendingInstallation exists from init until the cluster has formed. Hosts that were wiped look the same as new ones, and must not
+	// form an empty cluster.
+	pendingInstallation = "installation"
+	// pendingAdoption exists from config adopt until the import, and has the value of --prefer.
+	pendingAdoption = "adoption"
 )
 
-// installScript exists from init until the first successful delivery.
-func (d *Dir) installScript() string { return filepath.Join(d.Place.Dir, "install.sh") }
+func (d *Dir) pendingPath(name string) string { return filepath.Join(d.Place.Dir, pendingDir, name) }
 
-// adoptPending runs the steps of config adopt, if they are the last that were saved. rebuilt is set after those of init --adopt.
-func (d *Delivery) adoptPending(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer) (rebuilt bool, err error) {
-	script, _ := d.Out.Read(d.script()) // it is usually missing
-	step := adoptStep.FindStringSubmatch(string(script))
-	if step == nil || d.DryRun {
-		return false, nil
-	}
-	hosts, err := ReadCluster(d.Place.Dir)
-	if rebuilt = hosts == nil && err == nil; rebuilt {
-		hosts, err = d.hostsToAdopt()
-	}
-	if err != nil {
-		return false, err
-	}
-	p := plan{Dir: &d.Dir}
-	p.addAdoptionSteps(hosts.Nodes, step[1])
-	command := exec.CommandContext(ctx, "sh", "-ec", strings.Join(render(hosts, p.steps, ""), "\n"))
-	command.Stdin, command.Stdout, command.Stderr = stdin, stdout, stderr
-	if err := command.Run(); err != nil {
-		return false, fmt.Errorf("no host was changed, because importing the hosts' settings failed (%w); to skip the import, delete %s", err, d.script())
-	}
-	return rebuilt, os.Remove(d.script()) // or a later delivery would overrule newer changes on the hosts
+func (d *Dir) request(name, value string) {
+	d.Out.Put(d.pendingPath(ignoreFile), []byte("*\n"), 0o644)
+	d.Out.Put(d.pendingPath(name), []byte(value+"\n"), 0o644)
 }
 
-// takeMemberChanges sets Add and Remove from the unfinished runs of init, and returns their scripts. A node that has joined is not new.
-func (c *runningCluster) takeMemberChanges(ctx context.Context) (scripts []string) {
-	var added, removed []string
-	if c.Out.Has(c.installScript()) && len(c.cluster.retired) == 0 {
-		added = strings.Split(c.cluster.list(func(node Node) string { return node.ID }), ",")
+// requestedAdoption reports whether the next delivery imports the hosts' settings.
+func (d *Dir) requestedAdoption() (prefer string, requested bool, err error) {
+	data, err := d.Out.Read(d.pendingPath(pendingAdoption))
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", d.cluster == nil && d.Out.Has(filepath.Join(d.Place.Dir, hostsFile)), nil
 	}
-	for _, path := range c.memberScripts() {
-		script, _ := c.Out.Read(path)                                               // an empty one changes nothing
-		for _, flag := range memberFlag.FindAllStringSubmatch(string(script), -1) { // a script of v0.5.0 has none, and stays
-			scripts = append(scripts, path, c.previousSite())
-			switch id := flag[2]; {
-			case flag[1] == "add" && c.cluster.node(id) != nil:
-				added = append(added, id)
-			case flag[1] == "remove" && c.cluster.node(id) == nil && c.cluster.knows(id):
-				removed = append(removed, id)
+	return strings.TrimSpace(string(data)), true, err
+}
+
+// installationFiles returns the files that say that the cluster has never formed. v0.7.0 wrote the second.
+func (d *Dir) installationFiles() []string {
+	return []string{d.pendingPath(pendingInstallation), filepath.Join(d.Place.Dir, "install.sh")}
+}
+
+func (d *Dir) awaitsInstallation() bool { return slices.ContainsFunc(d.installationFiles(), d.Out.Has) }
+
+func (d *Dir) markInstalled() {
+	for _, path := range d.installationFiles() {
+		d.Out.Remove(path)
+	}
+}
+
+// removeFormerScripts deletes the steps that v0.7.0 and earlier saved. A successful delivery has done their work.
+func (d *Dir) removeFormerScripts() {
+	entries, _ := os.ReadDir(d.Place.Dir) // writing reports an error
+	for _, entry := range entries {
+		for _, pattern := range []string{"deliver.sh", "members.sh", "members-[0-9]*.sh", siteFile + ".previous"} {
+			if match, _ := filepath.Match(pattern, entry.Name()); match {
+				d.Out.Remove(filepath.Join(d.Place.Dir, entry.Name()))
 			}
 		}
 	}
-	if len(added)+len(removed) == 0 {
-		return scripts
+}
+
+// removeBundles deletes this cluster's bundles of some kinds from the working directory, because they contain keys.
+func (d *Dir) removeBundles(nodes []Node, kinds ...string) {
+	for _, node := range nodes {
+		for _, kind := range kinds {
+			if d.isOwnBundle(node.fileName(kind)) {
+				d.Out.Remove(node.fileName(kind))
+			}
+		}
 	}
-	members, _ := c.members(ctx) // a new cluster has none
-	isMember := func(id string) bool {
-		return slices.ContainsFunc(members, func(m cluster.MemberStatus) bool { return m.ID == id && m.Role != "awaited" })
+}
+
+// isOwnBundle reports whether a file is a bundle of this directory. The user may have another archive of that name.
+func (d *Dir) isOwnBundle(file string) bool {
+	data, _ := d.Out.Read(file) // it is usually missing
+	b, err := bundle.Decode(data)
+	if err != nil {
+		return false
 	}
-	if c.Add = slices.DeleteFunc(added, isMember); len(removed) > 0 { // each delivery removes one
-		c.Delivery.Remove = removed[max(0, slices.IndexFunc(removed, isMember))]
-	}
-	return scripts
+	built, _ := d.bundles().builds(b.Node) // the certificate is enough
+	peerCA, _ := d.Out.Read(d.kept(Node{ID: b.Node}, "peer-ca.crt"))
+	return slices.Contains(built, b.ID()) || bundle.Trusts(peerCA, b.Content[b.Home.Name("peer.crt")])
 }

@@ -22,7 +22,7 @@ const hostsFile = "adopting.yaml"
 
 // adoptHosts adds the steps that rebuild a lost directory from the hosts.
 func (m *Membership) adoptHosts(hosts []string) error {
-	if m.Join || m.Place.Given("replace") || m.Place.Given("remove") || m.Place.Given("days") || m.Place.CA.Cert+m.Place.PeerCA.Cert != "" {
+	if m.Join || m.Place.Given("replace") || m.Place.Given("remove") || m.Place.Given("keep") || m.Place.Given("days") || m.Place.CA.Cert+m.Place.PeerCA.Cert != "" {
 		return errors.New("--adopt can be combined only with --dir, --name, --no-package and --kubeadm")
 	}
 	for _, name := range []string{siteFile, "ca.crt", "ca.key", "peer-ca.crt", "peer-ca.key"} {
@@ -35,11 +35,7 @@ func (m *Membership) adoptHosts(hosts []string) error {
 	}
 	data, err := m.cluster.encode()
 	m.Out.Put(filepath.Join(m.Place.Dir, hostsFile), data, 0o644)
-	for k, node := range m.cluster.Nodes {
-		m.cluster.Nodes[k].ID = "" // only its host knows it
-		m.plan.spent = append(m.plan.spent, node.fileName(updateBundle))
-	}
-	m.plan.addAdoptionSteps(m.cluster.Nodes, "")
+	m.plan.askForDelivery()
 	return err
 }
 
@@ -60,22 +56,22 @@ func (d *Dir) hostsToAdopt() (*Cluster, error) {
 }
 
 // rebuild sets the list of nodes, and adds their certificates and keys, from the exports of the hosts in hostsFile.
-func (a *Adoption) rebuild(paths []string) (err error) {
-	if a.cluster, err = a.hostsToAdopt(); err != nil || len(paths) == 0 {
-		return cmp.Or(err, errNoSite(a.Place.Dir))
+func (a *Adoption) rebuild(files []exportFile) (err error) {
+	if a.cluster, err = a.hostsToAdopt(); err != nil {
+		return err
 	}
 	a.rebuilds = true
 	var exports []*export
 	for k := range a.cluster.Nodes {
 		node := &a.cluster.Nodes[k]
-		at := slices.IndexFunc(paths, func(path string) bool { return filepath.Base(path) == node.fileName(hostExport) })
+		at := slices.IndexFunc(files, func(file exportFile) bool { return filepath.Base(file.name) == node.fileName(hostExport) })
 		if at < 0 {
 			return fmt.Errorf("nothing was changed, because %s has not exported its settings\n"+
 				"run `leasehold config deliver` again. If the host is down, first rerun `leasehold init --adopt`, listing only the other hosts", node.API)
 		}
-		e, err := decodeExport(paths[at])
+		e, err := decodeExport(files[at].data)
 		if err != nil {
-			return fmt.Errorf("%s: %w", paths[at], err)
+			return fmt.Errorf("%s: %w", files[at].name, err)
 		}
 		if exports = append(exports, e); !bundle.Trusts(exports[0].file("peer-ca.crt"), e.file("peer.crt")) {
 			return fmt.Errorf("nothing was changed, because %s and %s are not in the same cluster", a.cluster.Nodes[0].API, node.API)
@@ -132,11 +128,11 @@ func (a *Adoption) addOtherNodes(exports []*export) {
 		for _, id := range slices.Sorted(maps.Keys(members)) {
 			if peer, err := parseAddress(members[id], 0); err == nil && peer.port > peerOffset && !c.knows(id) {
 				c.Nodes = append(c.Nodes, Node{ID: id, API: peer.plus(-peerOffset), SSHUser: c.Nodes[0].SSHUser, Joined: true})
-				a.note("warning: the files of node %s at %s were not recovered; the node gets new certificates when you rotate the CAs", id, peer.host)
+				a.note("the files of node %s at %s were not recovered; the node gets new certificates when you rotate the CAs", id, peer.host)
 			}
 		}
 	}
-	slices.SortFunc(c.Nodes, func(a, b Node) int { return cmp.Or(len(a.ID)-len(b.ID), strings.Compare(a.ID, b.ID)) })
+	slices.SortFunc(c.Nodes, compareIDs)
 	c.setRetiredAside()
 }
 

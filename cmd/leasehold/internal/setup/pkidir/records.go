@@ -3,7 +3,6 @@ package pkidir
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -20,7 +19,7 @@ import (
 const recordDir = "issued"
 
 // WriteAndRecord writes all files, together with the records of their certificates and of those that they replace.
-func WriteAndRecord(o *fileset.Set, dir string, _ io.Writer) error {
+func WriteAndRecord(o *fileset.Set, dir string) error {
 	all := *o
 	all.Files = slices.Clone(o.Files)
 	for _, file := range o.Files {

@@ -35,7 +35,8 @@ func (r *Renewal) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.plan.addDeliverySteps(renewedBundle)
+	r.plan.askForDelivery()
+	r.onlyCertificates = r.git().err != nil // that must not prevent a renewal
 	return errors.Join(c.rewrite(adminFile), r.bundles().addBundles(renewedBundle, r.cluster.Nodes...))
 }
 
@@ -63,21 +64,24 @@ func (r *Renewal) renewNodes(clients, peers *ca.Authority) error {
 }
 
 func (r *Renewal) renewNode(node Node, clients, peers *ca.Authority) error {
-	if err := r.renewPair(r.kept(node, "server"), ca.ServerTemplate(node.ID), clients); err != nil {
+	servers, err := r.Place.Servers(clients)
+	if err != nil {
+		return err
+	}
+	if err := r.renewPair(r.kept(node, "server"), ca.ServerTemplate(node.ID), servers); err != nil {
 		return err
 	}
 	if err := r.renewPair(r.kept(node, "peer"), ca.PeerTemplate(node.ID), peers); err != nil {
 		return err
 	}
 	if r.hasEtcdPort(node) {
-		signer := clients // init uses it if it lacks the key of etcd's CA
-		if !r.Place.Signed(r.kept(node, "etcd/server"), clients) {
+		signer := servers // init uses it if it lacks the key of etcd's CA
+		if !r.Place.Signed(r.kept(node, "etcd/server"), servers) {
 			files := ca.KeyPairAt(filepath.Join(r.Kubeadm, "etcd", "ca"))
 			if !fileset.Exists(files.Key) {
 				return fmt.Errorf("renewing the etcd port certificates requires etcd's CA key, but %s does not exist\n"+
 					"run this command as root on a control plane host, or specify --kubeadm DIR", files.Key)
 			}
-			var err error
 			if signer, err = ca.OpenAuthority(files); err != nil {
 				return err
 			}

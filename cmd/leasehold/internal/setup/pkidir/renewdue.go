@@ -47,15 +47,25 @@ func (r *Renewal) RunIfDue(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	if due || undelivered {
-		p := plan{Dir: &r.Dir}
-		p.addDelivery(deliverToHosts{only: bundle.OnlyCertificates}, renewedBundle, r.cluster.Nodes)
-		p.run("%s", p.statusCommand())
-		r.Out.Put(script, p.scriptAt(script), 0o700)
+		r.Out.Put(script, r.renewScript(script), 0o700)
 		fmt.Fprintln(out, "to deliver the nodes' renewed certificates, run: sh", printable.ShellWord(script))
 	} else if len(r.Out.Files) == 0 {
 		r.tellNext(out)
 	}
 	return nil
+}
+
+// renewScript returns a script that passes its arguments to a delivery of the certificates. It deletes itself once they are delivered.
+func (r *Renewal) renewScript(path string) []byte {
+	here, _ := filepath.Abs(".") // it fails only without a working directory
+	command := r.deliverCommand() + " --only " + bundle.OnlyCertificates + ` "$@"`
+	return fmt.Appendf(nil, `#!/bin/sh
+set -e
+cd %s
+for argument; do case $argument in --dry-run | --dry-run=[1tT]* | -h | --help*) exec %s;; esac; done
+%[2]s
+rm -f -- %s
+`, printable.ShellWord(here), command, printable.ShellWord(path))
 }
 
 // servesOlder reports whether a node serves a certificate that is due, and that kept has replaced.

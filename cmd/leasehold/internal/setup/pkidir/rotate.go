@@ -50,6 +50,7 @@ type Rotation struct {
 
 	phase, last    string // of this run and of the previous one
 	ends           bool   // the nodes serve new certificates, so this run of PhaseFinish removes the old CAs everywhere
+	inDelivery     bool   // the caller delivers the result
 	trusted        *ca.Separation
 	clients, peers rotatedCA
 }
@@ -101,6 +102,9 @@ func (r *Rotation) Run(ctx context.Context, phase string) (err error) {
 		}
 	}
 	r.recordPhase()
+	if r.inDelivery {
+		return nil
+	}
 	if phase == PhaseStart && !r.clients.old.CanSign() {
 		return r.deliverWithoutOldKey()
 	}
@@ -352,7 +356,7 @@ func (r *Rotation) recordPhase() {
 		r.Out.Put(r.state("phase"), []byte(PhaseSwitch+"\n"), 0o644)
 	case !r.ends:
 		r.note("clients and proxies must trust the old CA until all nodes have their new certificates\n"+
-			"after the delivery, remove it from their files by running this again: leasehold pki rotate finish%s", r.dirFlag())
+			"the delivery then removes it; if you install the bundles yourself, afterwards run this again: leasehold pki rotate finish%s", r.dirFlag())
 		r.Out.Put(r.state("phase"), []byte(PhaseFinish+"\n"), 0o644)
 	default:
 		r.note("also copy %s to all other clients and load balancers that verify the nodes, and replace your backup of %s", authority, r.Place.Dir)

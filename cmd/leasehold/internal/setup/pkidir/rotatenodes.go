@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/internal/admin"
-	"github.com/leasehold/leasehold/cmd/internal/kubeconfig"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/ca"
 )
@@ -43,7 +42,7 @@ func (r *Rotation) retiredMember(ctx context.Context) string {
 	if len(r.cluster.retired) == 0 {
 		return ""
 	}
-	statuses, _ := r.askStatus(ctx, slices.Concat(r.cluster.Nodes, r.cluster.retired)...)
+	statuses, _ := r.askStatus(ctx, slices.Concat(r.cluster.Nodes, r.cluster.retired))
 	for _, status := range statuses {
 		for _, member := range status.Members {
 			if status.Ready && r.cluster.knows(member.ID) && r.cluster.node(member.ID) == nil {
@@ -52,25 +51,6 @@ func (r *Rotation) retiredMember(ctx context.Context) string {
 		}
 	}
 	return ""
-}
-
-// askStatus returns one result for each node.
-func (r *Rotation) askStatus(ctx context.Context, nodes ...Node) ([]admin.Node, error) {
-	by, _ := (&ca.Place{Dir: r.Place.Dir}).Clients() // without its key, there may be a kubeconfig
-	config, err := r.adminConfig(by)
-	if err != nil {
-		return nil, err
-	}
-	at, err := config.Context("")
-	if err != nil {
-		return nil, err
-	}
-	var contexts []kubeconfig.Context
-	for _, node := range nodes {
-		at.Name, at.URL = node.ID, node.URL()
-		contexts = append(contexts, at)
-	}
-	return admin.AskNodes(ctx, contexts), nil
 }
 
 // awaitPreviousPhase gives a node time to reload its files.
@@ -116,7 +96,7 @@ func (r *Rotation) checkHandshake(ctx context.Context, node Node) error {
 // checkPeerCertificate returns an error unless a node uses the peer certificate in --dir. The peer port may be closed to
 // this machine, so it compares the expiry in the node's status, which differs for certificates issued a second apart.
 func (r *Rotation) checkPeerCertificate(ctx context.Context, node Node) error {
-	statuses, err := r.askStatus(ctx, node)
+	statuses, err := r.askStatus(ctx, []Node{node})
 	if err != nil {
 		return fmt.Errorf("cannot be asked for its status: %w", err)
 	}

@@ -1,22 +1,29 @@
 package pkidir
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+
+	rbacv1 "k8s.io/api/rbac/v1"
 
 	"github.com/leasehold/leasehold/cmd/internal/settings"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/fileset"
+	"github.com/leasehold/leasehold/httpapi/textfile"
 )
 
 // configDir is the directory, in --dir, with the settings of all nodes. A subdirectory with the ID of a node overrides them for that node.
 const configDir = "config"
+
+const tokensFile = "tokens.csv"
 
 const sharedHeader = `# Settings for all nodes; see leasehold-serve(1). Paths are relative to this directory.
 # After a change, run: leasehold config deliver`
@@ -94,7 +101,9 @@ func (d builder) applySource(node Node, files bundle.Files) error {
 		case files[target] != nil, name == bundle.ManifestFile, name == proxyKubeconfig:
 			return fmt.Errorf("%s: this name is reserved for a generated file; rename or delete the file", file)
 		case !isRBAC && !slices.Contains(inputs, name):
-			d.note("warning: no setting uses %s, so it is not copied to the hosts; RBAC files belong in %s and end in .yaml", file, d.source(bundle.RightsDir))
+			if err := d.skipUnused(file); err != nil {
+				return err
+			}
 			continue
 		}
 		data, err := d.Out.Read(file)
@@ -105,7 +114,7 @@ func (d builder) applySource(node Node, files bundle.Files) error {
 			d.note("warning: the nodes still trust a CA that was rotated out, because %s contains it; remove the CA from that file and run `leasehold config deliver`", file)
 		}
 		if target == env && bundle.MissesProxyFlags(data) {
-			d.note(`warning: %s does not set PROXY_FLAGS, so any flags in it are ignored; put them on a line of the form PROXY_FLAGS="...", without "export" in front`, file)
+			return fmt.Errorf(`%s does not set PROXY_FLAGS; put the flags on a line of the form PROXY_FLAGS="...", without "export" in front`, file)
 		}
 		if isCAFile(name) {
 			if data = ca.Encode(ca.CertificatesIn(data)); data == nil {
@@ -118,8 +127,27 @@ func (d builder) applySource(node Node, files bundle.Files) error {
 	return nil
 }
 
+// skipUnused returns an error if a file that no setting uses has permissions or settings, which may be meant to withdraw access.
+func (d builder) skipUnused(file string) error {
+	data, _ := d.Out.Read(file) // it only selects an error
+	text, _ := textfile.Text(data)
+	extension := strings.ToLower(filepath.Ext(file))
+	switch {
+	case extension != ".yaml" && extension != ".yml":
+	case strings.EqualFold(filepath.Base(file), "serve"+extension):
+		return fmt.Errorf("no node would use %s; settings belong in %s, or in %s for one node", file, d.source(bundle.SettingsFile), d.source("ID", bundle.SettingsFile))
+	case bytes.Contains(text, []byte(rbacv1.GroupName)):
+		return fmt.Errorf("no node would use the RBAC file %s; move it to %s, or out of %s", file, d.source(bundle.RightsDir), d.source())
+	}
+	d.note("warning: no setting uses %s, so it is not copied to the hosts; RBAC files belong in %s and end in .yaml", file, d.source(bundle.RightsDir))
+	return nil
+}
+
 // isCAFile reports whether a file in configDir has CAs that the nodes trust in addition to the cluster's own.
 func isCAFile(name string) bool { return name == "ca.crt" || name == "peer-ca.crt" }
+
+// notAPath matches a URL or a switch, which a node would take for the name of a local file.
+var notAPath = regexp.MustCompile(`(?i)://|^(true|false|yes|no|on|off|none)$`)
 
 // mergeSettings returns the default settings in files, overridden by those for all nodes and then by those for this one.
 func (d builder) mergeSettings(node Node, files bundle.Files, offered map[string]string) (*bundle.Settings, error) {
@@ -129,7 +157,10 @@ func (d builder) mergeSettings(node Node, files bundle.Files, offered map[string
 		return nil, err
 	}
 	merged.Set("revocation-file", home.Resolve(bundle.RevokedFile))
-	for _, usual := range [][2]string{{"token-auth-file", "tokens.csv"}, {"authentication-config", "authentication.yaml"}} {
+	if d.cluster.NoPackage {
+		merged.Set("backup-dir", home.Resolve("backups"))
+	}
+	for _, usual := range [][2]string{{"token-auth-file", tokensFile}, {"authentication-config", "authentication.yaml"}} {
 		if offered[usual[1]] != "" {
 			merged.Set(usual[0], home.Resolve(usual[1]))
 		}
@@ -143,6 +174,8 @@ func (d builder) mergeSettings(node Node, files bundle.Files, offered map[string
 		for key, file := range layer.Paths() {
 			switch file = path.Clean(file); {
 			case path.IsAbs(file):
+			case bundle.IsOutput(key) && notAPath.MatchString(layer.Value(key)):
+				return nil, fmt.Errorf("%s: %s: %q must be a local path; to turn the setting off, leave its value empty", origin, key, layer.Value(key))
 			case bundle.IsOutput(key) && home.Packaged():
 				return nil, fmt.Errorf("%s: %s: %q must be an absolute path", origin, key, file)
 			case !bundle.IsOutput(key) && filepath.IsLocal(file) && !provides(offered, file) && files[home.Name(file)] == nil:
@@ -163,12 +196,13 @@ func (d builder) mergeSettings(node Node, files bundle.Files, offered map[string
 			}
 		}
 	}
-	d.warnOfOwnAccess(node, merged, offered)
-	return merged, nil
+	return merged, d.checkOwnAccess(node, merged, offered)
 }
 
-// warnOfOwnAccess names the files in a node's subdirectory of configDir that make a user's access depend on the node.
-func (d builder) warnOfOwnAccess(node Node, merged *bundle.Settings, offered map[string]string) {
+// checkOwnAccess names the files in a node's subdirectory of configDir that make a user's access depend on the node. It returns an error if
+// one hides a shared setting or file, because withdrawing access there would miss this node.
+func (d builder) checkOwnAccess(node Node, merged *bundle.Settings, offered map[string]string) error {
+	const hides = "overrides %s, so %s would not get the changes of access there; merge the two"
 	const effect = "applies only to %s, so a user's access may depend on the node; move it to %s"
 	own, _ := d.sourceSettings(node.ID) // mergeSettings has read both
 	shared, _ := d.sourceSettings("")
@@ -183,6 +217,9 @@ func (d builder) warnOfOwnAccess(node Node, merged *bundle.Settings, offered map
 				return (layer.Value(key) == "") != (own.Value(key) == "")
 			})
 		}
+		if settings.Of(key).Access() && !agrees && shared.Has(key) && own.Value(key) != "" {
+			return fmt.Errorf("%s in %s "+hides, key, d.source(node.ID, bundle.SettingsFile), d.source(bundle.SettingsFile), node.ID)
+		}
 		if settings.Of(key).Access() && !agrees {
 			d.note("warning: %s in %s "+effect, key, d.source(node.ID, bundle.SettingsFile), node.ID, d.source(bundle.SettingsFile))
 		}
@@ -190,11 +227,16 @@ func (d builder) warnOfOwnAccess(node Node, merged *bundle.Settings, offered map
 	for key, input := range merged.Paths() {
 		class, input := settings.Of(key), d.cluster.home(node).Relative(input)
 		for name, file := range offered {
-			if class.Access() && !class.Presence() && file != d.source(name) && (name == input || path.Dir(name) == input) {
+			switch {
+			case !class.Access() || class.Presence() || file == d.source(name) || name != input && path.Dir(name) != input:
+			case d.Out.Has(d.source(name)):
+				return fmt.Errorf("%s "+hides, file, d.source(name), node.ID)
+			default:
 				d.note("warning: %s "+effect, file, node.ID, d.source(name))
 			}
 		}
 	}
+	return nil
 }
 
 // provides reports whether a file or a directory of this name is offered.

@@ -16,6 +16,9 @@ func Bundle(d *Dir, files []string) error {
 	if len(files) > 0 {
 		return d.bundles().refresh(files)
 	}
+	if err := d.git().err; err != nil {
+		return err
+	}
 	return d.plan.deliver(updateBundle)
 }
 
@@ -63,10 +66,18 @@ func Rebundle(ctx context.Context, d *Dir, id string, join bool) error {
 	node.Joined = join || node.Joined
 	d.note("wrote %s, with the keys of node %s", node.fileName(firstBundle), node.ID)
 	if !d.adopted() {
-		d.note("warning: the bundle contains the default settings and RBAC rules, without your changes; to use the other hosts' settings and rules, run `leasehold config adopt` instead")
+		if _, err := d.askMembers(ctx); err == nil {
+			return d.requireSource()
+		}
+		d.noteDefaultSettings(node)
 	}
-	starter{d, node.Joined, d.recallKubeadm("")}.addStartSteps(firstBundle, []Node{node})
+	starter{d, node.Joined, d.recallKubeadm("")}.addStartSteps([]Node{node})
 	return d.bundles().addBundles(firstBundle, node)
+}
+
+// noteDefaultSettings is for a first bundle that is needed although the hosts, which alone have the settings, do not respond.
+func (d *Dir) noteDefaultSettings(node Node) {
+	d.note("%s has no copy of the hosts' configuration, so %s contains the default settings and RBAC rules", d.Place.Dir, node.fileName(firstBundle))
 }
 
 // checkNotOutdated returns an error if a node has a revocation that the directory lacks. unknown says why no node could be asked.

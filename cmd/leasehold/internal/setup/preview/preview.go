@@ -15,6 +15,7 @@ import (
 
 	rbacv1 "k8s.io/api/rbac/v1"
 
+	"github.com/leasehold/leasehold/cmd/internal/printable"
 	"github.com/leasehold/leasehold/cmd/internal/process"
 	"github.com/leasehold/leasehold/cmd/internal/settings"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
@@ -35,13 +36,30 @@ type Report struct {
 	// Revokes is set if --only revocations would add one now, and OnlyRevokes if the source has changed at most revocations.
 	Revokes     bool `json:"revokes,omitempty"`
 	OnlyRevokes bool `json:"onlyRevokes,omitempty"`
+	// RevokedNodes has the IDs of the nodes that the bundle revokes and the host does not.
+	RevokedNodes []string `json:"revokedNodes,omitempty"`
+	// PendingAccess has the settings whose previous values still grant access, until the node restarts.
+	PendingAccess []string `json:"pendingAccess,omitempty"`
 }
+
+// NewNode is the only entry of Changes on a host that is not configured as the bundle's node. All versions use this text.
+const NewNode = "installs a new node configuration"
 
 // The exit codes of a dry run that finds changes.
 const (
 	exitChanges = 3
 	exitLosses  = 4
 )
+
+// ExitKeepsAccess is the exit code of an installation that withdraws access only once the node restarts.
+const ExitKeepsAccess = 5
+
+// KeepsAccess returns the error for nodes that still run with the previous values of some settings.
+func KeepsAccess(nodes, keys []string) error {
+	return &process.ExitError{Code: ExitKeepsAccess, Message: fmt.Sprintf(
+		"the files are installed, but access by the previous %s remains on %s; restart the nodes one at a time, while all others are ready",
+		printable.Line(strings.Join(keys, ", ")), printable.Line(strings.Join(nodes, ", ")))}
+}
 
 // Verdict returns the result of a dry run that no host rejects: nil if nothing would change.
 func Verdict(reports ...*Report) error {
