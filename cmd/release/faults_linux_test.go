@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	deliver  = "leasehold config deliver"
-	scripted = "sh pki/deliver.sh"
-	bundled  = "leasehold config bundle; " + scripted
+	deliver = "leasehold config deliver"
+	bundled = "leasehold config bundle; " + deliver
+	// matches begins the last line of a successful delivery.
+	matches = "the cluster matches pki and serves; its members are "
 )
 
 // installCluster starts three nodes and the holders as an install.md says.
@@ -66,6 +67,11 @@ func (s *site) checkUnchanged(before map[string]string, hosts ...string) {
 func (s *site) has(host, file, pattern string) bool {
 	text, _ := os.ReadFile(s.roots[host] + file) // a missing file is empty
 	return regexp.MustCompile(pattern).Match(text)
+}
+
+// nodeOn returns the ID in a host's settings.
+func (s *site) nodeOn(host string) string {
+	return s.onDisk(host, `sed -n 's/^id: //p' /etc/leasehold/serve.yaml | tr -d '"'`)
 }
 
 // roles returns the ID and the address of each member, and whether it votes.

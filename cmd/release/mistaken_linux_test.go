@@ -109,7 +109,7 @@ func (s *site) misspellSubject() {
 		s.t.Helper()
 		_, status := s.exit(bundled + " --dry-run")
 		assert.Equal(s.t, want, status)
-		assert.FileExists(s.t, "/home/ann/pki/deliver.sh")
+		assert.FileExists(s.t, "/home/ann/host1.bundle", "a dry run removes nothing")
 		s.checkUnchanged(before, threeHosts...)
 	}
 	dryRun(0)
@@ -175,6 +175,7 @@ func (s *site) removeWithoutKey() {
 	s.follow("members.md", "Add a node")
 	accept := s.rejectKey(threeHosts...)
 	assert.Contains(s.t, s.fails("leasehold init --remove n4; "+deliver), "NOT UPDATED")
+	assert.Contains(s.t, s.roles(), "n4 host4:7543 voter", "no host could revoke the node")
 	accept()
 	s.run(deliver)
 	for _, host := range threeHosts {

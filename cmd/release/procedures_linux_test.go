@@ -98,7 +98,7 @@ func (s *site) operate() {
 	}
 	s.checkRejected("old-ca", threeHosts...)
 
-	s.run("cp admin.kubeconfig laptop; leasehold pki revoke --user admin; sh pki/deliver.sh")
+	s.run("cp admin.kubeconfig laptop; leasehold pki revoke --user admin; " + deliver)
 	s.powerOff("host3")
 	s.install("host4")
 	s.await("leasehold cluster members --kubeconfig admin.kubeconfig", "voter +no")
@@ -128,7 +128,7 @@ func (s *site) useKubeconfigs() {
 
 // reuseHosts replaces a node on its own host, and adds and removes one on a retired host.
 func (s *site) reuseHosts() {
-	s.run("leasehold init --join host4 --replace n4; sh pki/deliver.sh")
+	s.run("leasehold init --join host4 --replace n4; " + deliver)
 	s.awaitHealthy()
 	s.reinstall("host3")
 	s.install("host3")

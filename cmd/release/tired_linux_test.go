@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// procedure is a command that writes pki/deliver.sh.
+// procedure is a command that prepares a change for a delivery.
 type procedure struct {
 	name    string
 	prepare func()
@@ -22,13 +22,11 @@ type procedure struct {
 	hosts   []string // those that it changes, in order; default threeHosts
 	down    string   // default host2
 	silent  bool     // the host that is down drops all packets
-	// mayBeLost is set if a host that is down causes only a warning.
-	mayBeLost bool
 	// effect checks that a running host has the change.
 	effect func(host string)
 	// members is the result of roles afterwards, if it changes.
 	members string
-	// resume runs when the host is back, and finish when the script has succeeded.
+	// resume runs when the host is back, and finish when the delivery has succeeded.
 	resume, finish func()
 }
 
@@ -49,7 +47,7 @@ func (s *site) stumbleThrough(p procedure) {
 	}
 	call(p.prepare)
 	before, members := s.files(p.hosts...), s.roles()
-	steps := s.printedSteps(s.run(p.command))
+	require.Regexp(s.t, "(?m)^"+deliver+"$", s.run(p.command))
 
 	s.interrupt(p.hosts[1], duringCheck)
 	s.checkUnchanged(before, p.hosts...)
@@ -63,9 +61,10 @@ func (s *site) stumbleThrough(p procedure) {
 	s.deliverWithout(down, p)
 	s.powerOn(down)
 	call(p.resume)
-	_, status := s.onTerminal(deliver).finish(question, "y")
+	out, status := s.onTerminal(deliver).finish(question, "y")
 	require.Zero(s.t, status)
-	assert.NoFileExists(s.t, "/home/ann/pki/deliver.sh")
+	assert.Contains(s.t, out, matches)
+	s.run(deliver + " --dry-run") // nothing is pending
 	for _, home := range []string{"/home/ann", "/hosts/*/home/ann"} {
 		bundles, _ := filepath.Glob(home + "/host?.[bt]*") // the pattern is valid
 		assert.Empty(s.t, bundles, "bundles contain keys")
@@ -81,12 +80,9 @@ func (s *site) stumbleThrough(p procedure) {
 	check()
 	s.holdOn(down)
 
-	before = s.files(p.hosts...)
-	if _, status := s.exit(`sh -ec "$1"`, steps); status != 0 {
-		s.checkUnchanged(before, p.hosts...)
-	}
+	s.run(deliver)
 	if _, status := s.exit(p.command); status == 0 {
-		s.run("test ! -e pki/deliver.sh || " + deliver)
+		s.run(deliver)
 	}
 	check()
 	s.requireHeld()
@@ -98,19 +94,7 @@ func call(optional func()) {
 	}
 }
 
-// printedSteps returns the lines of the script that a command has also printed.
-func (s *site) printedSteps(out string) string {
-	script, err := os.ReadFile("/home/ann/pki/deliver.sh")
-	require.NoError(s.t, err)
-	printed := strings.Split(out, "\n")
-	steps := strings.Join(slices.DeleteFunc(strings.Split(string(script), "\n"), func(line string) bool {
-		return !slices.Contains(printed, line) && !slices.Contains(printed, strings.Replace(line, ` "$@"`, "", 1))
-	}), "\n")
-	require.Contains(s.t, steps, "leasehold config deliver")
-	return steps
-}
-
-// deliverWithout powers off a host, and checks that the script changes only the others and says so.
+// deliverWithout powers off a host, and checks that the delivery changes only the others and says so.
 func (s *site) deliverWithout(down string, p procedure) {
 	if p.silent {
 		s.silence(down)
@@ -120,9 +104,7 @@ func (s *site) deliverWithout(down string, p procedure) {
 	before := s.files(down)
 	out, status := s.exit(deliver)
 	assert.Contains(s.t, out, "NOT UPDATED", p.name)
-	if status != 0 || !p.mayBeLost {
-		assert.Equal(s.t, 1, status, p.name)
-	}
+	assert.Equal(s.t, 1, status, p.name)
 	s.checkUnchanged(before, down)
 	for _, host := range p.hosts {
 		if host != down {
@@ -200,16 +182,16 @@ func (s *site) certificateProcedures() []procedure {
 	}
 }
 
-// checkPeerCertificate checks that one of the first three hosts has the peer certificate that pki/ has for its node.
+// checkPeerCertificate checks that a host has the peer certificate that pki/ has for its node.
 func (s *site) checkPeerCertificate(host string) {
-	want, err := os.ReadFile("/home/ann/pki/n" + strings.TrimPrefix(host, "host") + "/peer.crt")
+	want, err := os.ReadFile("/home/ann/pki/" + s.nodeOn(host) + "/peer.crt")
 	require.NoError(s.t, err)
 	assert.Contains(s.t, s.onDisk(host, "cat /etc/leasehold/peer.crt"), strings.TrimSpace(string(want)), host)
 }
 
-// checkServingCertificate checks that one of the first three nodes presents the certificate that pki/ has for it.
+// checkServingCertificate checks that a host's node presents the certificate that pki/ has for it.
 func (s *site) checkServingCertificate(host string) {
-	want, err := os.ReadFile("/home/ann/pki/n" + strings.TrimPrefix(host, "host") + "/server.crt")
+	want, err := os.ReadFile("/home/ann/pki/" + s.nodeOn(host) + "/server.crt")
 	require.NoError(s.t, err)
 	connection, err := tls.Dial("tcp", host+":7443", &tls.Config{InsecureSkipVerify: true})
 	require.NoError(s.t, err)
@@ -237,13 +219,12 @@ func (s *site) memberProcedures() []procedure {
 		members: two + three + "\nn4 host4:7543 voter",
 		finish:  awaitVoter("n4"),
 	}, {
-		name:      "replace a node on its own host",
-		command:   "leasehold init --join host4 --replace n4",
-		hosts:     fourHosts,
-		mayBeLost: true,
-		effect:    revokes("n4"),
-		members:   two + three + "\nn5 host4:7543 voter",
-		finish:    awaitVoter("n5"),
+		name:    "replace a node on its own host",
+		command: "leasehold init --join host4 --replace n4",
+		hosts:   fourHosts,
+		effect:  revokes("n4"),
+		members: two + three + "\nn5 host4:7543 voter",
+		finish:  awaitVoter("n5"),
 	}, {
 		name:    "remove a node",
 		command: "leasehold init --remove n5",
@@ -264,8 +245,9 @@ func (s *site) memberProcedures() []procedure {
 		members: two + "n6 host4:7543 voter",
 		resume: func() { // a host whose node responds is not lost
 			defer s.rejectKey("host2")()
-			assert.Contains(s.t, s.fails(deliver), "NOT UPDATED: n2.")
-			require.FileExists(s.t, "/home/ann/pki/deliver.sh")
+			for range 2 { // the first may complete the change of the members
+				assert.Contains(s.t, s.fails(deliver), "NOT UPDATED: n2.")
+			}
 		},
 		finish: awaitVoter("n6"),
 	}}

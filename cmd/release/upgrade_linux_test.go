@@ -18,7 +18,7 @@ func TestProceduresOfARollingUpgrade(t *testing.T) {
 		s.installCluster(previous + "/install.md")
 		s.checkRunning(previous, threeHosts...)
 		u := &upgrade{site: s}
-		u.change(previous, current, scripted) // a pending script survives the upgrade of the workstation
+		u.change(previous, current, "sh pki/deliver.sh") // a pending script survives the upgrade of the workstation
 
 		s.follow("upgrades.md", "Upgrade a cluster", "host1 host2 host3", "host2")
 		s.checkRunning(current, "host2")
@@ -29,7 +29,7 @@ func TestProceduresOfARollingUpgrade(t *testing.T) {
 		s.use(current)
 		s.follow("upgrades.md", "Upgrade a cluster", "host1 host2 host3", "host1 host3", "before-upgrade", "mixed")
 		s.checkRunning(current, threeHosts...)
-		u.change(current, previous, scripted)
+		u.change(current, previous, deliver)
 		u.operateWith(current)
 
 		u.downgrade()

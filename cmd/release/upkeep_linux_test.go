@@ -25,7 +25,7 @@ func (s *site) renewAutomatically() {
 
 	s.age("/home/ann/pki/n1/server.crt")
 	s.powerOff("host3")
-	assert.Contains(s.t, s.fails("sh -e renew-job.sh >/dev/null"), "NOT UPDATED: n3: ")
+	assert.Contains(s.t, s.fails("sh -e renew-job.sh >/dev/null"), "NOT UPDATED: "+s.nodeOn("host3")+": ")
 	s.powerOn("host3")
 	s.awaitHealthy()
 	s.run("sh -e renew-job.sh")

@@ -102,13 +102,29 @@ func (o *operator) startGroup() {
 // A holder of another Lease checks the verdict of status until the test ends.
 func installed(t *testing.T) *operator {
 	o := newOperator(t)
-	o.runPrinted("leasehold init host1:7443 host2:7443 host3:7443")
+	o.runPrinted(initThreeHosts)
+	o.useCluster()
+	return o
+}
+
+const initThreeHosts = "leasehold init host1:7443 host2:7443 host3:7443"
+
+// installedBy is like installed, but a former release has written pki/, and still runs on the three hosts.
+func installedBy(t *testing.T, release string) *operator {
+	o := newOperator(t)
+	o.run("echo " + devtest.Former(t, release) + ` >former.deb
+		for host in host1 host2 host3; do scp former.deb $host:; ssh -t $host sudo apt install ./former.deb; done`)
+	o.runPrinted("PATH=" + o.path(1, "bin") + ":$PATH\n" + initThreeHosts)
+	o.useCluster()
+	return o
+}
+
+func (o *operator) useCluster() {
 	o.run("leasehold lock scheduler --kubeconfig scheduler.kubeconfig -- true")
-	devtest.StartHolder(t, devtest.HolderConfig{Kubeconfig: filepath.Join(o.dir, "admin.kubeconfig"), Status: func(context.Context) string {
+	devtest.StartHolder(o.t, devtest.HolderConfig{Kubeconfig: filepath.Join(o.dir, "admin.kubeconfig"), Status: func(context.Context) string {
 		out, _ := o.try("leasehold status --kubeconfig admin.kubeconfig")
 		return out
 	}})
-	return o
 }
 
 // path returns a file of host k.
@@ -143,6 +159,14 @@ func (o *operator) run(script string) string {
 func (o *operator) runPrinted(command string) {
 	o.t.Helper()
 	o.run(command + " >steps.sh\n. ./steps.sh")
+}
+
+// undo runs the command that the output of init names for that purpose.
+func (o *operator) undo(out string) {
+	o.t.Helper()
+	command := regexp.MustCompile("to undo this .*?: (.*)").FindStringSubmatch(out)
+	require.NotNil(o.t, command, out)
+	o.run(command[1])
 }
 
 // await repeats a script until its output is as wanted, and returns the last result.

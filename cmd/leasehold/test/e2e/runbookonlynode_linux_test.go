@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"regexp"
 	"strings"
 	"testing"
 
@@ -18,9 +17,8 @@ func TestRunbookRestoresTheOnlyNodeOnANewHost(t *testing.T) {
 	lease := o.awaitLease(3)
 
 	// The host is not lost after all.
-	out := o.run("leasehold init --join host4 --replace n1")
-	o.run(regexp.MustCompile("to undo this .*?: (.*)").FindStringSubmatch(out)[1])
-	o.run("leasehold config bundle; sh pki/deliver.sh")
+	o.undo(o.run("leasehold init --join host4 --replace n1"))
+	o.run("leasehold config deliver")
 
 	o.powerOff(3)
 	o.edit = strings.NewReplacer("--replace n3", "--replace n1", "--wait-for n4", "--wait-for n3") // the undone change has used n2
@@ -36,7 +34,7 @@ func TestRunbookRestoresTheOnlyNodeOnANewHost(t *testing.T) {
 	o.run("ssh -t host5 sudo systemctl stop leasehold\n. ./steps.sh")
 	assert.Equal(t, lease, o.awaitLease(5))
 
-	o.run("leasehold config bundle; sh pki/deliver.sh")
+	o.run("leasehold config deliver")
 	o.runPrinted("leasehold init --join host1 host2:7443")
 	o.assertServes(lease, 1, 2, 5)
 }

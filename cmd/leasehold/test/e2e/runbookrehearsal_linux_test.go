@@ -36,7 +36,12 @@ type rehearsal struct {
 }
 
 func rehearse(t *testing.T, p procedure) *rehearsal {
-	r := &rehearsal{operator: installed(t), procedure: p, serving: []int{1, 2, 3}}
+	r := &rehearsal{procedure: p, serving: []int{1, 2, 3}}
+	if p.release == "" {
+		r.operator = installed(t)
+	} else {
+		r.operator = installedBy(t, p.release)
+	}
 	r.observe()
 	if p.given != nil {
 		p.given(r)
