@@ -2,7 +2,7 @@
 
 ##@ Long runs
 
-NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-fuzz nightly-darwin nightly-kubernetes newest kubeadm fleet host-loss handovers procedures runbooks cert-manager-test
+NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-deliveries nightly-fuzz nightly-darwin nightly-kubernetes newest kubeadm fleet host-loss handovers procedures runbooks cert-manager-test
 nightly: ## Run each nightly-... target, newest, kubeadm, fleet, host-loss, handovers, procedures, runbooks and cert-manager-test; continues after a failure
 	$(MAKE) -k $(NIGHTLY)
 
@@ -34,6 +34,9 @@ nightly-sim: ## Run the simulator and the randomized tests with many new seeds
 	RAPID_SEED=$(TODAY) RAPID_CHECKS=500 $(GOTEST) -count=1 -timeout 60m ./...
 	$(GOTEST) -count=1 -timeout 60m ./cluster/internal/raftstore -damage-seed $(TODAY) -damage-flips 1000
 	$(GOTEST) -count=1 -timeout 60m ./cmd/leasehold/internal/lock/contend -seeds 1000
+
+nightly-deliveries: ## Run make deliveries with 100 new seeds
+	$(MAKE) deliveries SEEDS=100 SEED=$(TODAY)
 
 nightly-fuzz: ## Fuzz each target for 200,000 executions
 	$(MAKE) fuzz FUZZTIME=200000x

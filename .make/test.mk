@@ -8,7 +8,7 @@ test-server:
 	$(GO) build -buildvcs=false -ldflags='-s -w' -o $(SERVER).new ./cmd/leasehold
 	@cmp -s $(SERVER).new $(SERVER) || cp -p $(SERVER).new $(SERVER)
 
-WITH_SERVER := test test-extended conformance race e2e chart-test cert-manager-test install-test procedures runbooks newest nightly-race nightly-e2e
+WITH_SERVER := test test-extended conformance race e2e chart-test cert-manager-test install-test procedures runbooks deliveries newest nightly-race nightly-e2e
 $(WITH_SERVER): test-server
 $(WITH_SERVER): export TEST_LEASEHOLD_BINARY := $(SERVER)
 
@@ -21,7 +21,7 @@ test test-extended leaselock race seeded: export GOGC = 400
 ##@ More tests that need no root
 
 # The packages with slow tests, the longest first. make sim-smoke tests the simulator.
-SLOW  = ./cmd/leasehold/internal/setup/hostconfig ./cluster ./cmd/leasehold
+SLOW  = ./cmd/leasehold/internal/setup/hostconfig ./cluster ./cmd/leasehold ./cmd/leasehold/test/deliveries
 SLOW += $(filter-out ./jepsen/sim/,$(call packages-with,skip\.Slow\b|testing\.Short\b,fsm cluster httpapi cmd jepsen))
 test-extended: ## Run all tests of the packages that have slow ones, such as lock and the chaos harness; needs no root and no installation
 	@echo "compiling the tests"; $(call compile-tests,$(SLOW))
@@ -29,6 +29,11 @@ test-extended: ## Run all tests of the packages that have slow ones, such as loc
 
 conformance: ## Compare Leasehold's responses with those recorded from kube-apiserver, and print the differences and totals
 	$(GOTEST) -v -run '^Test(Gated)?(InProcess|ThreeNodes)$$' ./httpapi/conformance ./cmd/leasehold/test/conformance
+
+STEPS ?= 40
+deliveries: SEEDS = 20
+deliveries: ## Compare random sequences of init, kubeconfig, pki and config deliver with a model (SEEDS from SEED on, with STEPS each)
+	$(GOTEST) -count=1 -parallel 4 -timeout 0 ./cmd/leasehold/test/deliveries -seed $(SEED) -seeds $(SEEDS) -steps $(STEPS)
 
 MOVES ?= 25
 leaselock: ## Test the module leaselock with the oldest and the current client-go (MOVES: migrations under random faults)

@@ -16,6 +16,7 @@ jobs:
           - nightly-e2e
           - nightly-release
           - nightly-sim
+          - nightly-deliveries
           - nightly-fuzz
           - nightly-kubernetes
           - newest
