@@ -206,3 +206,14 @@ func TestCertificateIsNotIssuedWithoutItsRecord(t *testing.T) {
 	require.NoError(t, os.WriteFile("pki/issued", nil, 0o600))
 	refuses(t, "kubeconfig --user job", "pki/issued")
 }
+
+func TestMissingFileIsNotRecreatedInTheDirectoryOfAnotherCluster(t *testing.T) {
+	respondingNode(t)
+	run(t, "kubeconfig --user web --lock web")
+	require.NoError(t, os.Remove("web.kubeconfig"))
+	require.NoError(t, os.Mkdir("other", 0o700))
+	t.Chdir("other")
+	run(t, "init --dir ../pki --join 127.0.0.1:1")
+	assert.NoFileExists(t, "web.kubeconfig")
+	assert.FileExists(t, "../web.kubeconfig")
+}

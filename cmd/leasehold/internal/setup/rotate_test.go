@@ -45,6 +45,8 @@ func TestRotationDoesNotDropACAThatWasAddedToANode(t *testing.T) {
 			n.deliver()
 		}
 		refuses(t, "pki rotate finish", "would also stop trusting the CA")
+		require.NoError(t, os.WriteFile("pki/config/ca.crt", fileData(t, "pki/n1/ca.crt"), 0o644))
+		refuses(t, "pki rotate finish", "pki/config/ca.crt contains an old CA")
 		require.NoError(t, os.WriteFile("pki/config/ca.crt", other, 0o644))
 		run(t, "pki rotate finish")
 	})

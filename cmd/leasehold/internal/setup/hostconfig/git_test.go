@@ -91,6 +91,18 @@ func TestRecordedUncommittedDeliveryIsStillProtected(t *testing.T) {
 	assert.False(t, next.Follows(installed), "v0.6.0 has delivered it")
 }
 
+func TestRecordedTokensThatGitIgnoresAreStillProtected(t *testing.T) {
+	data, err := os.ReadFile(filepath.Join(sites, "unversioned.json"))
+	require.NoError(t, err)
+	installed, err := bundle.ParseManifest(data)
+	require.NoError(t, err)
+	changed := []string{"leasehold/serve.yaml", "leasehold/tokens.csv"}
+	next := bundle.Manifest{Git: &bundle.Git{}}
+	assert.Equal(t, changed[1:], next.Unseen(installed, changed))
+	next.History = installed.History
+	assert.Empty(t, next.Unseen(installed, changed))
+}
+
 func TestAnotherCheckoutNeedsTheContentThatWasDelivered(t *testing.T) {
 	skip.Slow(t)
 	s := newSite(t).inGit()

@@ -140,6 +140,14 @@ func TestDeliveryFinishesTheChangesThatAnEarlierReleaseHasSaved(t *testing.T) {
 	assert.Empty(t, s.sh(leftovers))
 }
 
+func TestRecordedRequestsAreCarriedOut(t *testing.T) {
+	skip.Slow(t)
+	s := recordedSite(t, "pending-requests").connected()
+	s.edit("a", "serve.yaml", "log-level: debug")
+	assert.Regexp(t, "(?s)adopted serve.yaml: log-level.*waiting for n1, n2, n3", s.delivery(0))
+	assert.Empty(t, s.sh(leftovers))
+}
+
 func TestDeliveryAdoptsEditsAndRebuildsALostDirectory(t *testing.T) {
 	skip.Slow(t)
 	s := newConnectedSite(t)

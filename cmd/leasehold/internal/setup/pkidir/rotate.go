@@ -85,7 +85,7 @@ func (r *Rotation) Run(ctx context.Context, phase string) (err error) {
 	if err := errors.Join(r.trusted.Check(), ca.Separate(r.clients.next, r.peers.old).Check(), ca.Separate(r.clients.old, r.peers.next).Check()); err != nil {
 		return err
 	}
-	if err := r.checkNodes(ctx); err != nil {
+	if err := errors.Join(r.checkSettingsLackOldCAs(), r.checkNodes(ctx)); err != nil {
 		return err
 	}
 	for _, node := range r.cluster.Nodes {
@@ -109,6 +109,21 @@ func (r *Rotation) Run(ctx context.Context, phase string) (err error) {
 		return r.deliverWithoutOldKey()
 	}
 	return r.plan.deliver(updateBundle)
+}
+
+// checkSettingsLackOldCAs returns an error if the nodes would keep trusting an old CA after the finish, through a file of the settings.
+func (r *Rotation) checkSettingsLackOldCAs() error {
+	if r.phase != PhaseFinish || r.last == PhaseFinish || r.Unchecked {
+		return nil
+	}
+	names, err := r.Out.List(r.source())
+	for _, name := range names {
+		data, _ := r.Out.Read(r.source(name)) // building the bundles reports an error
+		if all := ca.CertificatesIn(data); slices.ContainsFunc(all, r.clients.old.Cert.Equal) || slices.ContainsFunc(all, r.peers.old.Cert.Equal) {
+			return fmt.Errorf("nothing was changed, because %s contains an old CA, which the nodes would keep trusting; remove it from that file", r.source(name))
+		}
+	}
+	return err
 }
 
 // rotateClients rewrites the clients' files for this phase. unknown, unless it is nil, says why the directory may lack a revocation.
