@@ -75,7 +75,8 @@ type NodeStatus struct {
 	PendingKeys []string `json:"pendingKeys,omitempty"`
 	// PendingAccess are those of PendingKeys whose running value may admit someone, or grant something, that the new one does not.
 	// It depends on the files in use, so it covers a change of those only once Reloaded is later.
-	PendingAccess []string `json:"pendingAccess,omitempty"`
+	// While there are PendingKeys, it is nil only if the node cannot tell.
+	PendingAccess []string `json:"pendingAccess,omitzero"`
 	// Differences are the shared settings in which the members differ, as far as they respond to this node.
 	Differences []Difference `json:"differences,omitempty"`
 	// Clocks maps a member to the least number of seconds by which its clock is ahead of this node's, negative if it is behind.

@@ -170,6 +170,17 @@ func TestInitWarnsOfSizesThatWasteANode(t *testing.T) {
 	}
 }
 
+func TestUndoneJoinLetsTheOnlyNodeFoundTheClusterAgain(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, command := range []string{"init a", "init --join b", "init --remove b"} {
+		run(t, command)
+	}
+	require.NoError(t, os.Remove("a.tar"))
+	run(t, "pki bundle n1")
+	files, _ := unpack(t, "a.tar")
+	assert.NotContains(t, settingsOf(t, files["leasehold/serve.yaml"]), "join")
+}
+
 func TestInitNeverReplacesAFileOrSharesAuthoritiesBetweenClusters(t *testing.T) {
 	t.Chdir(t.TempDir())
 	run(t, "pki init")

@@ -49,6 +49,7 @@ func TestRotationDoesNotDropACAThatWasAddedToANode(t *testing.T) {
 		refuses(t, "pki rotate finish", "pki/config/ca.crt contains an old CA")
 		require.NoError(t, os.WriteFile("pki/config/ca.crt", other, 0o644))
 		run(t, "pki rotate finish")
+		refuses(t, "pki rotate finish --force", "does not serve a certificate from the new CA yet")
 	})
 }
 

@@ -29,7 +29,8 @@ type Host struct {
 	Sudo    bool      // Program may ask for a password
 
 	Voter    bool   // its node is a voting member
-	New      bool   // its node is started
+	New      bool   // its node is started, unless it is Outside and has run before
+	Outside  bool   // the cluster does not list its node, so any data that the node has is from another time
 	Required bool   // no host gets the change unless this one has checked it
 	Replaces string // ID of a retired node whose place it takes on this host, or ""
 	// Shell commands that run around the installation. Each may be "".
@@ -47,12 +48,16 @@ type Host struct {
 	installed bool // it has confirmed the bundle
 }
 
-// Installed reports whether the host has confirmed its bundle, and After has succeeded.
-func (h *Host) Installed() bool { return h.installed }
+// Started reports whether a new node's host has confirmed its bundle, and has run After.
+func (h *Host) Started() bool { return h.installed && h.starts() }
+
+// starts reports whether the node is started. Nodes with the data from before a recovery could serve as a second cluster.
+func (h *Host) starts() bool { return h.New && !(h.Outside && h.report.HasRun) }
 
 // The lines that tell a waiting session what to do. Any other ends it.
 const (
 	answerInstall = "install"
+	answerFiles   = "files" // like answerInstall, without Before and After
 	answerRevoke  = "revoke"
 )
 
@@ -99,6 +104,7 @@ func (h *Host) script(d *Delivery) string {
 	const onlyRevocations = " --only revocations"
 
 	whole := fmt.Sprintf("{ %s || (code=$?; test $code = %d || exit $code); }", install(flags), preview.ExitKeepsAccess) // the report tells that too
+	files := whole + " && " + report(flags)
 	if h.Before != "" {
 		whole = "{ " + h.Before + "; } && " + whole
 	}
@@ -117,8 +123,8 @@ func (h *Host) script(d *Delivery) string {
 	revoke := install(onlyRevocations) + " && " + report(onlyRevocations)
 	return strings.Join([]string{
 		take, h.prelude(d), report(flags + removed),
-		fmt.Sprintf("while read -r answer keep; do case $answer in %s) %s;; %s) %s;; *) exit 0;; esac%s || exit; done",
-			answerInstall, whole, answerRevoke, revoke, h.input(d)),
+		fmt.Sprintf("while read -r answer keep; do case $answer in %s) %s;; %s) %s;; %s) %s;; *) exit 0;; esac%s || exit; done",
+			answerInstall, whole, answerFiles, files, answerRevoke, revoke, h.input(d)),
 	}, "; ")
 }
 
@@ -206,6 +212,9 @@ func parseReport(text string) *preview.Report {
 // answer lets the session go on, and waits for the host's confirmation.
 func (h *Host) answer(ctx context.Context, d *Delivery, answer string) {
 	whole := answer == answerInstall
+	if whole && h.New && !h.starts() {
+		answer = answerFiles
+	}
 	h.answered, h.busy = true, true
 	h.send(answer)
 	text, err := h.session.frame(ctx, installLimit*d.Timeout)

@@ -52,6 +52,7 @@ func TestMistakenRevocationChangesNothing(t *testing.T) {
 	s.run("init --remove n3")
 	s.refuses("init --join d --replace n3", "already marked as retired")
 	s.refuses("init --join d --replace n1 --replace n2", "exactly one node")
+	s.refuses("pki revoke pki/n3/peer.crt", "node n3 is retired")
 	s.refuses("init --remove n2 d", "repeat the flag for each node")
 	s.refuses("init --remove n1 --remove n2", "the only node")
 	s.refuses("init --remove n2 --keep b", "both name the node n2")

@@ -72,6 +72,9 @@ func TestAccessThatRemainsUntilARestartFailsTheDeliveryAfterAllHostsAreUpdated(t
 	s.add("a.sudo", nthSudo(3, `"$@" --root "$HOST_ROOT" | sed 's/^{/{"pendingAccess":["anonymous-auth"],/'; exit`))
 	assert.Contains(t, s.delivery(5), "access by the previous anonymous-auth remains on n1")
 	assert.FileExists(t, "c/etc/leasehold/rights/team.yaml")
+
+	s.add("pending-keys", "log-level token-auth-file authentication-config") // as from v0.7.0
+	assert.Contains(t, s.delivery(5), "access by the previous authentication-config remains on n1, n2, n3")
 }
 
 func TestCommandsOnAHostCannotTakeTheSessionsInput(t *testing.T) {

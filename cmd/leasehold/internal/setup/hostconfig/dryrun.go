@@ -65,6 +65,7 @@ func (i *installer) describe(ctx context.Context, r *preview.Report) (problems [
 		r.Changes = []string{preview.NewNode}
 	} else {
 		i.describeChanges(ctx, r)
+		r.HasRun = i.hasRun()
 		if status := i.status(ctx); status != nil {
 			r.PendingAccess = status.PendingAccess
 		}

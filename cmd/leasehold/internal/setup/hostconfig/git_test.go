@@ -294,3 +294,29 @@ func TestRecordedBundleWithoutKeysStillWorks(t *testing.T) {
 	assert.Equal(t, keys, s.read("a", "peer.key"))
 	assert.Regexp(t, `(?s)"format": 1,.*"commits"`, s.read("a", "bundle.json"))
 }
+
+func TestEarlierCommitUndoesNoLaterOne(t *testing.T) {
+	skip.Slow(t)
+	s := newSite(t).inGit()
+	job := func(commit string) {
+		s.sh(`rm -rf job; git clone --quiet pki job; git -C job checkout --quiet "$0"`, commit)
+		s.run("config bundle --dir job")
+	}
+	s.add("pki/config/rights/team.yaml", binding("app"))
+	s.commit("pki", "grant")
+	s.sh("git -C pki revert --no-edit HEAD")
+	s.deliver("config bundle")
+	job("HEAD~2")
+	s.install(".bundle", "a")
+	job("HEAD~1")
+	s.refuses("config install --root a a.bundle", "that your checkout lacks")
+
+	s.add("pki/config/rights/team.yaml", binding("carol"))
+	s.commit("pki", "amended")
+	job("HEAD")
+	s.Setenv("GIT_COMMITTER_DATE", "2099-01-01T00:00:00Z")
+	s.sh(`echo "$0" >pki/config/rights/team.yaml; git -C pki commit --quiet --all --amend --no-edit`, binding("dave"))
+	s.deliver("config bundle")
+	s.run("config bundle --dir job")
+	s.refuses("config install --root a a.bundle", "that your checkout lacks")
+}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/durable"
 	"github.com/leasehold/leasehold/cmd/internal/admin"
 	"github.com/leasehold/leasehold/cmd/internal/revocation"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
@@ -130,6 +131,13 @@ func (i *installer) guardData() error {
 func (i *installer) hasData(settings *bundle.Settings) bool {
 	entries, _ := os.ReadDir(i.resolve(settings.Value("data-dir"))) // a missing directory has none
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != "lost+found" && e.Name()[0] != '.' })
+}
+
+// hasRun reports whether the data directory has more than that of a node which still waits for its cluster.
+func (i *installer) hasRun() bool {
+	dir := i.resolve(i.hostSettings().Value("data-dir"))
+	snapshots, _ := os.ReadDir(filepath.Join(dir, "snapshots")) // a missing directory has none
+	return len(snapshots) > 0 || durable.Exists(filepath.Join(dir, "applied")) || durable.Exists(filepath.Join(dir, "members"))
 }
 
 func (i *installer) guardEdits() error {

@@ -27,6 +27,7 @@ import (
 //
 //	members     the IDs of the members; one that ends in ? does not respond. Without it, there is no cluster
 //	unready     no node is ready, and none joins
+//	pending-keys the settings that await a restart
 //	cluster.log gets a line for each removal
 //
 // A node joins once HOST.log shows that its service was started. Without a cluster, all nodes of a host's initial-cluster form one.
@@ -53,6 +54,17 @@ func nodeOn(host string) string {
 		return ""
 	}
 	return found[1]
+}
+
+// hostOf returns the host that is configured as a node, or "".
+func hostOf(id string) string {
+	entries, _ := os.ReadDir(".")
+	for _, entry := range entries {
+		if nodeOn(entry.Name()) == id {
+			return entry.Name()
+		}
+	}
+	return ""
 }
 
 // members returns the content of that file, after the started nodes have joined.
@@ -114,7 +126,8 @@ func (n *standInNodes) connect(w http.ResponseWriter, r *http.Request) {
 func (n *standInNodes) respond(host string, r *http.Request) any {
 	switch {
 	case r.URL.Path == admin.StatusPath:
-		return admin.NodeStatus{Status: cluster.Status{ID: nodeOn(host), Ready: !durable.Exists("unready"), CommitIndex: 1}}
+		status := cluster.Status{ID: nodeOn(host), Ready: !durable.Exists("unready"), CommitIndex: 1}
+		return admin.NodeStatus{Status: status, PendingKeys: strings.Fields(fileText("pending-keys"))}
 	case r.URL.Path == admin.UsersPath:
 		list := admin.UserList{Time: time.Now()}
 		revoked, _ := revocation.Parse([]byte(fileText(host + "/etc/leasehold/revoked.txt")))
@@ -128,7 +141,7 @@ func (n *standInNodes) respond(host string, r *http.Request) any {
 	var list admin.MemberList
 	for _, member := range n.members() {
 		id, silent := strings.CutSuffix(member, "?")
-		list.Members = append(list.Members, cluster.MemberStatus{ID: id, Role: "voter", Responding: !silent})
+		list.Members = append(list.Members, cluster.MemberStatus{ID: id, Address: hostOf(id) + ":7543", Role: "voter", Responding: !silent})
 	}
 	return list
 }

@@ -136,6 +136,7 @@ func TestDeliveryFinishesTheChangesThatAnEarlierReleaseHasSaved(t *testing.T) {
 	skip.Slow(t)
 	s := recordedSite(t, "v0.7.0-pending").connected("n1", "n2", "n3")
 	assert.Contains(t, s.delivery(0), "its members are n1, n4, n5\n")
+	assert.Contains(t, s.sh("cat pki/.gitignore"), "*.key\n")
 	assert.True(t, s.revokes("d", "alice"))
 	assert.Empty(t, s.sh(leftovers))
 }
@@ -203,4 +204,36 @@ func TestDeliveryFailsIfARunningNodeHasItsFilesElsewhere(t *testing.T) {
 	s.add("b.sudo", `mkdir -p ../wrong; HOST_ROOT=$PWD/../wrong`)
 	assert.Contains(t, s.delivery(1), "n2 is running, but its files are not where")
 	assert.NoDirExists(t, "wrong/etc")
+}
+
+func TestDeliveryStartsNoNodeThatHasDataFromAnotherTime(t *testing.T) {
+	skip.Slow(t)
+	s := newSite(t).connected()
+	s.add("a/var/lib/leasehold/applied", "")
+	assert.Contains(t, s.delivery(1), "no new cluster is formed", "it was installed by hand")
+
+	s.setMembers("n1", "n2", "n3")
+	s.run("init --join d")
+	s.install(".tar", "d")
+	s.add("d/var/lib/leasehold/applied", "")
+	assert.Contains(t, s.delivery(1), "Bring back the other hosts")
+	assert.NotContains(t, s.sh("cat ?.log"), "systemctl")
+}
+
+func TestDeliveryFailsIfTheHostOfAMemberWasReinstalled(t *testing.T) {
+	skip.Slow(t)
+	s := newConnectedSite(t)
+	s.setMembers("n1", "n2?", "n3")
+	s.sh("rm -r b/etc")
+	assert.Contains(t, s.delivery(1), "leasehold init --join b:7443 --replace n2")
+}
+
+func TestRetiredAddressInAnotherClusterProvesNothing(t *testing.T) {
+	skip.Slow(t)
+	s := newConnectedSite(t)
+	s.run("init --remove n3")
+	s.delivery(0)
+	s.sh("rm -r c; mkdir other; cd other; leasehold init --ca-cert ../pki/ca.crt --ca-key ../pki/ca.key x y z c 2>&1; leasehold config install --root ../c c.tar")
+	s.setMembers("n4")
+	assert.Contains(t, s.delivery(1, hurried), "the cluster does not serve")
 }

@@ -44,11 +44,11 @@ type Cluster struct {
 type Node struct {
 	ID      string  `json:"id"`
 	API     Address `json:"api"`
-	SSHUser string  `json:"sshUser,omitempty"` // only for the printed steps
+	SSHUser string  `json:"sshUser,omitempty"` // the login for ssh, unless it is the default
 
 	Peer    *Address `json:"peer,omitempty"`    // unless it is the default
 	Joined  bool     `json:"joined,omitempty"`  // it joins the others if it has no data
-	Retired bool     `json:"retired,omitempty"` // it was removed, and its certificates are revoked
+	Retired bool     `json:"retired,omitempty"` // a delivery removes it, and revokes its certificates
 	Adopted string   `json:"adopted,omitempty"` // see bundle.Manifest
 }
 
@@ -167,8 +167,11 @@ func (s *Cluster) lookUp(name, dir string) (string, error) {
 			return "", fmt.Errorf("%q may mean any of the nodes %s; specify an ID", name, strings.Join(idsOf(matches), ", "))
 		}
 	}
-	all := s.list(func(n Node) string { return fmt.Sprintf(" %s (%s)", n.ID, n.API) })
-	return "", fmt.Errorf("node %q is not in %s, which lists%s", name, filepath.Join(dir, siteFile), all)
+	return "", fmt.Errorf("node %q is not in %s, which lists%s", name, filepath.Join(dir, siteFile), s.describe())
+}
+
+func (s *Cluster) describe() string {
+	return s.list(func(n Node) string { return fmt.Sprintf(" %s (%s)", n.ID, n.API) })
 }
 
 func nodesAt(nodes []Node, name string) []Node {
@@ -182,8 +185,7 @@ func (s *Cluster) split(name, dir string) (node Node, others []Node, err error) 
 		return node, nil, err
 	}
 	if s.node(id) == nil {
-		all := s.list(func(n Node) string { return fmt.Sprintf(" %s (%s)", n.ID, n.API) })
-		return node, nil, fmt.Errorf("node %q is already marked as retired in %s, which now lists%s", id, filepath.Join(dir, siteFile), all)
+		return node, nil, fmt.Errorf("node %q is already marked as retired in %s, which now lists%s", id, filepath.Join(dir, siteFile), s.describe())
 	}
 	return *s.node(id), without(s.Nodes, id), nil
 }

@@ -130,7 +130,7 @@ func (d *Delivery) deliverFiles(ctx context.Context, dir *Dir, files []string) e
 		}
 		return nil
 	})
-	return cmp.Or(err, r.keptAccess())
+	return cmp.Or(err, r.keptAccess(ctx))
 }
 
 func (d *Delivery) converge(ctx context.Context, dir *Dir) error {
@@ -151,7 +151,7 @@ func (d *Delivery) converge(ctx context.Context, dir *Dir) error {
 			return d.finish(ctx, last, r)
 		}
 		if d.DryRun {
-			return d.verdict(err, changes, r)
+			return d.verdict(err, dir, r)
 		}
 		if _, missed := errors.AsType[*deliver.MissedError](err); err != nil && (!missed || r.next.founds) {
 			return errors.Join(err, d.stillMembers(ctx, dir))
@@ -176,7 +176,7 @@ func (d *Delivery) isNewCluster(ctx context.Context, dir *Dir) (bool, error) {
 	if !dir.awaitsInstallation() || d.members != nil || d.Only != "" {
 		return false, nil
 	}
-	nodes, _ := dir.askStatus(ctx, slices.Concat(dir.cluster.Nodes, dir.cluster.retired)) // without credentials, the hosts decide
+	nodes, _ := dir.askStatus(ctx, slices.Concat(dir.cluster.Nodes, dir.cluster.retired)) // the hosts are asked too
 	if slices.ContainsFunc(nodes, func(node admin.Node) bool { return node.CommitIndex > 0 }) {
 		return false, nil
 	}
@@ -188,13 +188,20 @@ func (d *Delivery) isNewCluster(ctx context.Context, dir *Dir) (bool, error) {
 	return true, nil
 }
 
-// verdict returns the result of a dry run, which checks only the first round.
-func (d *Delivery) verdict(err error, changes string, r *round) error {
+// verdict returns the result of a dry run, which checks only the first round. err is the result of that round.
+func (d *Delivery) verdict(err error, dir *Dir, r *round) error {
+	now := dir.cluster.compare(d.members)
+	if len(now.unknown)+len(now.missing) > 0 {
+		return fmt.Errorf("dry run: %w", difference{unknown: now.unknown, missing: now.missing}.check(dir))
+	}
 	if r.next.held != nil {
 		fmt.Fprintln(d.Stdout, "a delivery would stop:", printable.Lines(r.next.held.Error()))
 	}
-	if err == nil && (changes != "" && d.Only == "" || r.next.founds) {
-		return preview.Verdict(&preview.Report{Changes: []string{changes}})
+	if d.members == nil && !r.next.founds {
+		fmt.Fprintln(d.Stdout, "the members were not checked:", printable.Lines(d.unasked.Error()))
+	}
+	if err == nil && (now.String() != "" && d.Only == "" || r.next.founds) {
+		return preview.Verdict(&preview.Report{Changes: []string{now.String()}})
 	}
 	return err
 }
@@ -303,8 +310,12 @@ func (d *Delivery) finish(ctx context.Context, last, r *round) error {
 	if err := errors.Join(mismatch, err); err != nil {
 		return err
 	}
-	if err := last.keptAccess(); err != nil {
+	if err := last.keptAccess(ctx); err != nil {
 		return err
+	}
+	if d.Only != "" {
+		fmt.Fprintln(d.Stdout, "the nodes have their certificates, and the cluster serves")
+		return nil
 	}
 	var names []string
 	for _, member := range d.members {
@@ -329,8 +340,8 @@ func (d difference) check(dir *Dir) error {
 		all = append(all, fmt.Errorf("%s (%s) is in %s, but has not joined the cluster; to drop the node, run: leasehold init%s --remove %[1]s",
 			node.ID, node.API, siteFile, dir.dirFlag()))
 	}
-	if len(d.missing) > 0 {
-		all = append(all, errors.New("after a recovery, see \"Bring back the other hosts\" in docs/operations/disaster-recovery.md"))
+	if len(d.missing)+len(d.joining) > 0 {
+		all = append(all, errors.New("a node that has data from before a recovery is not started; see \"Bring back the other hosts\" in docs/operations/disaster-recovery.md"))
 	}
 	if len(d.leaving) > 0 {
 		all = append(all, fmt.Errorf("NOT REMOVED: %s", strings.Join(idsOf(d.leaving), " ")))

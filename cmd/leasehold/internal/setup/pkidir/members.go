@@ -143,10 +143,11 @@ func (m *Membership) removeAndKeep(ctx context.Context, hosts []string) error {
 		removed = append(removed, id)
 	}
 	for _, name := range m.Keep {
-		if retired := nodesAt(m.cluster.retired, name); len(retired) == 1 && !m.cluster.knows(name) { // not its replacement
-			name = retired[0].ID
+		among := m.cluster
+		if len(nodesAt(among.retired, name)) > 0 && !among.knows(name) { // not its replacement
+			among = &Cluster{retired: among.retired}
 		}
-		id, err := m.cluster.lookUp(name, m.Place.Dir)
+		id, err := among.lookUp(name, m.Place.Dir)
 		if err != nil {
 			return fmt.Errorf("--keep: %w", err)
 		}
@@ -168,6 +169,9 @@ func (m *Membership) removeAndKeep(ctx context.Context, hosts []string) error {
 	}
 	if err := m.cluster.validate(); err != nil {
 		return fmt.Errorf("--keep: %w; also name its replacement in --remove", err)
+	}
+	if only := &m.cluster.Nodes[0]; len(m.cluster.Nodes) == 1 && only.ID == "n1" && m.awaitsInstallation() { // see chooseNodes
+		only.Joined = false
 	}
 	m.members = m.cluster.Nodes
 	m.removeBundles(m.retired, firstBundle, updateBundle)

@@ -15,6 +15,7 @@ func (m *Membership) addFirstSteps() {
 		m.plan.comment("Or do that by hand, as follows.")
 		m.starter().addStartSteps(m.cluster.Nodes)
 		m.plan.comment("Delete your copies of the bundles afterwards. The other files contain keys too: keep them secret.")
+		m.plan.run("rm -f %s", printable.ShellWord(m.pendingPath(pendingInstallation)))
 	} else {
 		m.plan.comment("Install the configuration on each host, and start its services. The hosts need the leasehold package.")
 		m.plan.run("%s", m.deliverCommand())

@@ -44,7 +44,15 @@ func (d *Dir) installationFiles() []string {
 	return []string{d.pendingPath(pendingInstallation), filepath.Join(d.Place.Dir, "install.sh")}
 }
 
-func (d *Dir) awaitsInstallation() bool { return slices.ContainsFunc(d.installationFiles(), d.Out.Has) }
+// installationFile returns the one that exists, or "".
+func (d *Dir) installationFile() string {
+	if k := slices.IndexFunc(d.installationFiles(), d.Out.Has); k >= 0 {
+		return d.installationFiles()[k]
+	}
+	return ""
+}
+
+func (d *Dir) awaitsInstallation() bool { return d.installationFile() != "" }
 
 func (d *Dir) markInstalled() {
 	for _, path := range d.installationFiles() {

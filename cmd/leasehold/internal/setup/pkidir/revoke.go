@@ -156,6 +156,9 @@ func (r *Revocation) revokeOne(target string) error {
 	}
 	owner := "an unknown owner"
 	if len(found) > 0 {
+		if id := found[0].Name(); found[0].Kind() == revocation.Node && r.cluster != nil && slices.Contains(idsOf(r.cluster.retired), id) {
+			return fmt.Errorf("nothing was changed, because node %s is retired; `%s` revokes it as soon as it is not a member", id, r.deliverCommand())
+		}
 		owner = fmt.Sprintf("%s %q", found[0].Kind(), found[0].Name())
 		_, list, _ := r.revocations() // adding the entry reports an error
 		removed := r.removedCAs()

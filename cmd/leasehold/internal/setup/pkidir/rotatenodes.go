@@ -17,7 +17,7 @@ import (
 // checkNodes returns an error unless every member has the files of the previous step, and will get those of this one.
 func (r *Rotation) checkNodes(ctx context.Context) error {
 	if r.Unchecked {
-		return nil
+		return r.checkNoneServesOldCA(ctx)
 	}
 	if id := r.retiredMember(ctx); id != "" {
 		return fmt.Errorf("nothing was changed, because the retired node %q is still a member, and would not get the new CAs\n"+
@@ -31,6 +31,21 @@ func (r *Rotation) checkNodes(ctx context.Context) error {
 			return fmt.Errorf("nothing was changed, because node %s %w\n"+
 				"run `%s` to install the files of the previous rotation phase, or add --force to skip this check",
 				node.ID, err, r.deliverCommand())
+		}
+	}
+	return nil
+}
+
+var errServesOldCA = errors.New("does not serve a certificate from the new CA yet")
+
+// checkNoneServesOldCA keeps a repeated finish from removing the old CA from the clients' files too early, even with --force.
+func (r *Rotation) checkNoneServesOldCA(ctx context.Context) error {
+	if !r.ends || r.last != PhaseFinish {
+		return nil
+	}
+	for _, node := range r.cluster.Nodes {
+		if err := r.checkHandshake(ctx, node); errors.Is(err, errServesOldCA) {
+			return fmt.Errorf("nothing was changed, because node %s %w; run `%s`", node.ID, err, r.deliverCommand())
 		}
 	}
 	return nil
@@ -55,15 +70,13 @@ func (r *Rotation) retiredMember(ctx context.Context) string {
 
 // awaitPreviousPhase gives a node time to reload its files.
 func (r *Rotation) awaitPreviousPhase(ctx context.Context, node Node) error {
-	for deadline := time.Now().Add(5 * time.Second); ; time.Sleep(200 * time.Millisecond) {
-		err := r.checkHandshake(ctx, node)
+	return poll(ctx, 5*time.Second, func() (final bool, err error) {
+		err = r.checkHandshake(ctx, node)
 		if err == nil && r.phase == PhaseFinish && !r.ends {
 			err = r.checkPeerCertificate(ctx, node)
 		}
-		if err == nil || ctx.Err() != nil || time.Now().After(deadline) {
-			return err
-		}
-	}
+		return false, err
+	})
 }
 
 // checkHandshake looks at a TLS handshake with the API port. A bundle is installed as a whole, so this covers the other files too.
@@ -88,7 +101,7 @@ func (r *Rotation) checkHandshake(ctx context.Context, node Node) error {
 	case !trusts:
 		return errors.New("does not trust the new CA yet")
 	case r.ends && !bundle.Trusts(r.clients.next.PEM, ca.Encode(served)):
-		return errors.New("does not serve a certificate from the new CA yet")
+		return errServesOldCA
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package pkidir
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/internal/printable"
 	"github.com/leasehold/leasehold/cmd/internal/revocation"
+	"github.com/leasehold/leasehold/cmd/internal/settings"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/deliver"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/preview"
@@ -31,7 +31,8 @@ type round struct {
 	needless bool // there is no step, and the previous round has delivered the same bundles
 	dir      *Dir // its cluster is that of the bundles
 	hosts    []*deliver.Host
-	leaving  []string // the retired nodes that stay members in this round
+	settings map[string]*bundle.Settings // of each host's bundle, by node ID
+	leaving  []string                    // the retired nodes that stay members in this round
 	kubeadm  bool
 	veto     error // why no host may get more than revocations
 
@@ -56,7 +57,7 @@ func (r *round) run(ctx context.Context) error {
 	for _, h := range r.hosts {
 		r.tried[h.ID] = r.tried[h.ID] || h.New
 		catchesUp := r.members.responds(h.ID) && !r.members.settled(h.ID) && r.files == nil && r.Only == ""
-		if h.Installed() && (h.New || catchesUp) {
+		if h.Started() || catchesUp {
 			r.awaited = append(r.awaited, *r.dir.cluster.node(h.ID))
 		}
 	}
@@ -64,11 +65,15 @@ func (r *round) run(ctx context.Context) error {
 }
 
 // keptAccess returns an error if a node needs a restart before withdrawn access ends.
-func (r *round) keptAccess() error {
+func (r *round) keptAccess(ctx context.Context) error {
+	if r.Only != "" {
+		return nil
+	}
 	var nodes, keys []string
+	pending := r.askPendingAccess(ctx)
 	for _, h := range r.hosts {
-		if len(h.PendingAccess) > 0 {
-			nodes, keys = append(nodes, h.ID), append(keys, h.PendingAccess...)
+		if own := slices.Concat(h.PendingAccess, pending[h.ID]); len(own) > 0 {
+			nodes, keys = append(nodes, h.ID), append(keys, own...)
 		}
 	}
 	if nodes == nil {
@@ -78,11 +83,38 @@ func (r *round) keptAccess() error {
 	return preview.KeepsAccess(nodes, slices.Compact(keys))
 }
 
+// askPendingAccess returns, by node, the settings whose previous values may still grant access. A host with v0.7.0 does not report them, and
+// its node names only the settings that await a restart. Of those, a token file is emptied, and a new issuer only adds access.
+func (r *round) askPendingAccess(ctx context.Context) map[string][]string {
+	nodes := slices.DeleteFunc(slices.Clone(r.dir.cluster.Nodes), func(node Node) bool {
+		return !r.members.responds(node.ID) || r.settings[node.ID] == nil
+	})
+	statuses, _ := r.dir.askStatus(ctx, nodes) // the members were asked in the same way
+	pending := map[string][]string{}
+	for k, status := range statuses {
+		id := nodes[k].ID
+		pending[id] = status.PendingAccess
+		if status.PendingAccess == nil {
+			pending[id] = slices.DeleteFunc(status.PendingKeys, func(key string) bool {
+				addsIssuer := (key == "authentication-config" || key == "jwks-file") && r.settings[id].Has(key)
+				return !settings.Of(key).Access() || key == "token-auth-file" || addsIssuer
+			})
+		}
+	}
+	return pending
+}
+
 // prepare chooses the step, and writes the bundles into a directory.
 func (r *round) prepare(dir *Dir, temporary string) error {
 	r.dir, r.kubeadm = dir, dir.recallKubeadm("") != ""
+	r.settings = map[string]*bundle.Settings{}
 	if r.members != nil && !r.DryRun {
 		dir.markInstalled()
+	}
+	if !r.DryRun && dir.Out.Has(dir.kept(dir.cluster.Nodes[0], "peer.key")) { // v0.7.0 wrote no rules
+		if err := addRules(&dir.Out, dir.Place.Dir, dirRules); err != nil {
+			return err
+		}
 	}
 	wanted, difference := dir.cluster, dir.cluster.compare(r.members)
 	r.chooseStep(difference)
@@ -158,6 +190,9 @@ func (r *round) addHost(file, temporary string) error {
 	if r.Only == "" && r.veto == nil && r.Validate != nil {
 		_, r.veto = b.Check(r.Validate)
 	}
+	if r.settings[node.ID], err = b.Home.Settings(b.Content); err != nil {
+		return err
+	}
 	h, err := dir.cluster.hostOf(node)
 	if err != nil {
 		return err
@@ -166,21 +201,22 @@ func (r *round) addHost(file, temporary string) error {
 	h.Voter, h.New = r.members.votes(node.ID), slices.Contains(r.next.add, node.ID)
 	r.hosts = append(r.hosts, h)
 	if h.New {
-		err = r.addStart(h, node, b)
+		r.addStart(h, node)
 	} else if dir.hasEtcdPort(node) {
 		h.After = renewEtcdClient
 	}
-	return errors.Join(err, os.WriteFile(h.Bundle, data, 0o600))
+	return os.WriteFile(h.Bundle, data, 0o600)
 }
 
 // addStart makes a host start its node, in place of any retired one.
-func (r *round) addStart(h *deliver.Host, node Node, b *bundle.Bundle) error {
+func (r *round) addStart(h *deliver.Host, node Node) {
 	stage := r.dir.cluster
 	start := starter{r.dir, node.Joined, r.dir.recallKubeadm("")}
-	h.After, h.Required = start.deliveryCommand(node, h.Program), r.next.founds
+	h.After = start.deliveryCommand(node, h.Program)
+	h.Required, h.Outside = r.next.founds, !r.members.has(node.ID)
 	former, replaces := stage.occupant(node, stage.retired)
 	if !replaces {
-		return nil
+		return
 	}
 	if k := slices.IndexFunc(stage.retired, func(other Node) bool { return other.ID == r.next.remove }); k >= 0 {
 		if _, same := stage.occupant(node, stage.retired[k:k+1]); same {
@@ -188,12 +224,7 @@ func (r *round) addStart(h *deliver.Host, node Node, b *bundle.Bundle) error {
 			h.Required = r.members.responds(former.ID)
 		}
 	}
-	settings, err := b.Home.Settings(b.Content)
-	if err != nil {
-		return err
-	}
-	h.Replaces, h.Before = former.ID, start.displaceCommand(former, node, settings.Value("data-dir"))
-	return nil
+	h.Replaces, h.Before = former.ID, start.displaceCommand(former, node, r.settings[node.ID].Value("data-dir"))
 }
 
 // hostOf returns how to reach a node's host. On this machine, the program is the running one.
@@ -217,7 +248,17 @@ func (r *round) Check(reports map[string]*preview.Report) error {
 	for _, h := range r.hosts {
 		report := reports[h.ID]
 		switch {
-		case report == nil || h.New:
+		case report == nil:
+		case r.next.founds && (report.HasRun || r.isChanged(report)):
+			return fmt.Errorf("the cluster does not serve, and %s has been installed before, so no new cluster is formed: %w\n"+
+				"  - if the cluster has run, start its nodes or see docs/operations/disaster-recovery.md, and delete %s\n"+
+				"  - otherwise, wipe the hosts, and repeat this command", h.ID, r.unasked, r.dir.installationFile())
+		case h.New:
+		case r.members.has(h.ID) && !r.members.responds(h.ID) && slices.Contains(report.Changes, preview.NewNode):
+			node := r.dir.cluster.node(h.ID)
+			return fmt.Errorf("%s is a member, but its host does not have its files\n"+
+				"  - if the host was reinstalled, run: leasehold init%s --join %s --replace %[1]s\n  - if it still has its data, run: %[4]s %s",
+				h.ID, r.dir.dirFlag(), printable.ShellWord(node.login(node.API.String())), r.dir.deliverCommand(), node.fileName(firstBundle))
 		case r.members == nil && len(report.RevokedNodes) > 0: // revoking a voter can prevent the quorum for good
 			return fmt.Errorf("removing %s requires a quorum: %w\nto keep the node, run: leasehold init%s --keep %[1]s",
 				printable.Line(report.RevokedNodes[0]), r.unasked, r.dir.dirFlag())
@@ -228,6 +269,11 @@ func (r *round) Check(reports map[string]*preview.Report) error {
 		}
 	}
 	return nil
+}
+
+// isChanged reports whether a configured host would get another list of nodes. Its node would not bootstrap with the others.
+func (r *round) isChanged(report *preview.Report) bool {
+	return len(r.dir.cluster.retired) > 0 && len(report.Changes) > 0 && !slices.Contains(report.Changes, preview.NewNode)
 }
 
 // Remove implements deliver.Cluster.

@@ -126,12 +126,20 @@ func (m members) settled(id string) bool { return m.has(id) && m.find(id).Promot
 // they may all be waiting for their removal.
 func (d *Dir) askMembers(ctx context.Context) (members, error) {
 	list, err := d.requestMembers(ctx, d.cluster.Nodes, http.MethodGet, admin.MembersPath)
-	if err != nil && len(d.cluster.retired) > 0 {
-		if list, failed := d.requestMembers(ctx, d.cluster.retired, http.MethodGet, admin.MembersPath); failed == nil {
-			return list, nil
-		}
+	if err == nil || len(d.cluster.retired) == 0 {
+		return list, err
 	}
-	return list, err
+	list, _ = d.requestMembers(ctx, d.cluster.retired, http.MethodGet, admin.MembersPath) // the first error says more
+	// Another cluster with the same CA may use a retired node's address by now.
+	isListed := func(node Node) bool { return list.has(node.ID) && list.find(node.ID).Address == node.peer().String() }
+	isForeign := func(member cluster.MemberStatus) bool {
+		k := slices.Index(idsOf(d.cluster.retired), member.ID)
+		return !d.cluster.knows(member.ID) || k >= 0 && !isListed(d.cluster.retired[k])
+	}
+	if !slices.ContainsFunc(d.cluster.retired, isListed) || slices.ContainsFunc(list, isForeign) {
+		return nil, err
+	}
+	return list, nil
 }
 
 // observeMembers calls Cluster.observe, unless that was done, or the nodes have never changed.

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-
-	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/ca"
 )
 
 // Bundle adds the bundles of all hosts and the steps that install them, or only the named bundles.
@@ -88,8 +86,7 @@ func checkNotOutdated(ctx context.Context, d *Dir, nodes []Node) (unknown, err e
 	}
 	defer func(all *Cluster) { d.cluster = all }(d.cluster)
 	d.cluster = &Cluster{Nodes: nodes}
-	by, _ := (&ca.Place{Dir: d.Place.Dir}).Clients() // without its key, there may be a kubeconfig
-	theirs, unknown := askRevocations(ctx, d, by)
+	theirs, unknown := askRevocations(ctx, d, d.currentCA())
 	if lacking := slices.DeleteFunc(theirs.Entries(), own.Covers); len(lacking) > 0 {
 		return nil, fmt.Errorf("nothing was changed, because %s lacks the revocation of %s. The nodes already have that revocation\nuse an up-to-date copy of the pki directory, or run `leasehold config adopt` to import the nodes' revocations", d.Place.Dir, lacking[0])
 	}

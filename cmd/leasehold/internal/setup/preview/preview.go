@@ -38,6 +38,8 @@ type Report struct {
 	OnlyRevokes bool `json:"onlyRevokes,omitempty"`
 	// RevokedNodes has the IDs of the nodes that the bundle revokes and the host does not.
 	RevokedNodes []string `json:"revokedNodes,omitempty"`
+	// HasRun is set if the bundle's node is configured here, and its data directory has been part of a cluster.
+	HasRun bool `json:"hasRun,omitempty"`
 	// PendingAccess has the settings whose previous values still grant access, until the node restarts.
 	PendingAccess []string `json:"pendingAccess,omitempty"`
 }
