@@ -18,6 +18,9 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
 )
 
+// override is also read in the output of a delivery, which has no such flag.
+const override = "run `leasehold config install` on this host and add --force"
+
 // problems returns every reason to reject a valid bundle, so that the user knows all that --force overrides.
 func (i *installer) problems(ctx context.Context) (warnings string, all []error) {
 	warnings, err := i.checkStart(ctx)
@@ -54,9 +57,9 @@ func (i *installer) guardIdentity() error {
 		return nil
 	case installed != nil && !slices.Contains(i.next.History, installed.ID()):
 		return errors.New("the bundle has a different peer CA than this node. The bundle is for another cluster, " +
-			"or from a copy of the pki directory that predates a CA rotation. Create the bundle from an up-to-date copy")
+			"or from a copy of the pki directory that predates a CA rotation. Create the bundle from an up-to-date copy or, if the host is to join a new cluster, wipe it")
 	}
-	return errors.New("the bundle has a different peer CA than this node, so it may be for another cluster; add --force if this host has missed a CA rotation")
+	return errors.New("the bundle has a different peer CA than this node, so it may be for another cluster; if this host has missed a CA rotation, " + override)
 }
 
 // replacesHostsNode reports whether the host's node is retired, and the delivery sets its data aside before the installation.
@@ -89,11 +92,11 @@ func (i *installer) guardAge() error {
 	case installed == nil:
 	case i.next.Created.Before(installed.Created):
 		return fmt.Errorf("the bundle is older than the installed one, which was created at %s\n"+
-			"run `leasehold config deliver` to install a new bundle. If the installed bundle's timestamp is wrong, add --force", installed.Created.Format(time.RFC3339))
+			"run `leasehold config deliver` to install a new bundle. If the installed bundle's timestamp is wrong, "+override, installed.Created.Format(time.RFC3339))
 	case i.next.Follows(installed), i.next.Adopted == i.host.State():
 	case i.next.Git == nil:
 		return errors.New("the installed bundle is from another copy of the pki directory, so your copy may be outdated. Do one of the following:\n" +
-			"  - use the other copy\n  - run `leasehold config adopt` to compare your copy with the hosts\n  - add --force to overwrite the other copy's changes")
+			"  - use the other copy\n  - run `leasehold config adopt` to compare your copy with the hosts\n  - to overwrite the other copy's changes, " + override)
 	case installed.Git == nil:
 		return errors.New("the installed bundle is from a copy of the pki directory that was not in git, so your checkout may lack its changes\n" +
 			"  - to keep them, commit and push that copy, and run `leasehold config deliver` there once\n  - to compare your checkout with the hosts, run `leasehold config adopt`")
@@ -141,7 +144,7 @@ func (i *installer) hasRun() bool {
 }
 
 func (i *installer) guardEdits() error {
-	const remedy = "run `leasehold config adopt` where you ran `leasehold init`. To discard the edits, add --force"
+	const remedy = "run `leasehold config adopt` where you ran `leasehold init`. To discard the edits, " + override
 	inUse := slices.DeleteFunc(slices.Clone(i.edited), func(name string) bool {
 		_, exists := i.current[name]
 		_, used := i.host.Content[name]

@@ -341,7 +341,7 @@ func (d difference) check(dir *Dir) error {
 			node.ID, node.API, siteFile, dir.dirFlag()))
 	}
 	if len(d.missing)+len(d.joining) > 0 {
-		all = append(all, errors.New("a node that has data from before a recovery is not started; see \"Bring back the other hosts\" in docs/operations/disaster-recovery.md"))
+		all = append(all, errors.New("if this follows a recovery or a restore, see \"Bring back the other hosts\" in docs/operations/disaster-recovery.md"))
 	}
 	if len(d.leaving) > 0 {
 		all = append(all, fmt.Errorf("NOT REMOVED: %s", strings.Join(idsOf(d.leaving), " ")))
