@@ -217,3 +217,18 @@ func TestMissingFileIsNotRecreatedInTheDirectoryOfAnotherCluster(t *testing.T) {
 	assert.NoFileExists(t, "web.kubeconfig")
 	assert.FileExists(t, "../web.kubeconfig")
 }
+
+func TestCorrectedLockTakesBackOnlyTheRevocationThatItsTypoPrepared(t *testing.T) {
+	respondingNode(t)
+	run(t, "kubeconfig --user job --lock job")
+	first := revocation.Fingerprint(certificateAt(t, "job.kubeconfig"))
+	assert.Contains(t, messages(t, "kubeconfig --user job --lock jbo --force"), "the new one lacks system:leasehold:lock:default:job")
+	typo := revocation.Fingerprint(certificateAt(t, "job.kubeconfig"))
+	run(t, "kubeconfig --user job --lock job --force")
+	assert.NotContains(t, string(fileData(t, "pki/revoked.txt")), first)
+	assert.Contains(t, string(fileData(t, "pki/revoked.txt")), typo)
+
+	run(t, "pki revoke "+typo)
+	run(t, "kubeconfig --user job --lock job --lock jbo --force")
+	assert.Contains(t, string(fileData(t, "pki/revoked.txt")), typo)
+}

@@ -82,7 +82,14 @@ func (s *sequence) changePermissions(c *cluster) bool {
 	cl, sh := pick(s, c.clients), s.shellFor(c)
 	granted, flags := s.pickAccess(cl.namespace)
 	r := s.accepted(sh, kubeconfigArgs(sh, cl, append(flags, "--force")...)...)
-	revoke(filter(cl.certificates, func(cert *certificate) bool { return !granted.includes(cert.access) })...)
+	for _, cert := range cl.certificates {
+		if granted.includes(cert.access) {
+			cert.regained = cert.narrowed && !cert.withdrawn
+		} else if !cert.revoked || cert.regained {
+			revoke(cert)
+			cert.narrowed = true
+		}
+	}
 	cl.access = granted
 	s.readFile(c, cl, true)
 	s.readFiles(sh, r)

@@ -61,6 +61,10 @@ type certificate struct {
 	command     int  // the number of the command that has issued it
 	revoked     bool // in the pki directory
 	withdrawn   bool // a delivery has succeeded since it was revoked
+	narrowed    bool // only a change of its file's permissions has revoked it
+	// regained is set if it is revoked, but the file got its access back before a delivery succeeded. The revocation may
+	// then have been taken back.
+	regained bool
 }
 
 // access is a sorted list of permissions. Each is NAMESPACE/LEASE or everything.
@@ -113,6 +117,9 @@ func (c *cluster) needsAnotherHost() bool {
 func (c *cluster) delivered() {
 	changed := c.saved != nil && !slices.Equal(c.saved.wanted, c.wanted())
 	for _, cert := range c.certificates {
+		if cert.regained {
+			continue
+		}
 		changed = changed || cert.revoked && !cert.withdrawn
 		cert.withdrawn = cert.revoked
 	}
@@ -152,12 +159,12 @@ func (c *cluster) find(fingerprint string) *certificate {
 func (cl *client) newest() *certificate { return cl.certificates[len(cl.certificates)-1] }
 
 func valid(all []*certificate) []*certificate {
-	return filter(all, func(cert *certificate) bool { return !cert.revoked })
+	return filter(all, func(cert *certificate) bool { return !cert.revoked || cert.regained })
 }
 
 func revoke(all ...*certificate) {
 	for _, cert := range all {
-		cert.revoked = true
+		cert.revoked, cert.regained, cert.narrowed = true, false, false
 	}
 }
 

@@ -44,7 +44,7 @@ type Authority struct {
 func OpenAuthority(files KeyPair) (*Authority, error) {
 	pair, certPEM, err := certfile.ReadPair(files.Cert, files.Key)
 	if errors.Is(err, fs.ErrNotExist) && fileset.Exists(files.Cert) {
-		return nil, fmt.Errorf("%w\nrestore the key of the CA, or use your own CA. If the key is permanently lost, see `leasehold pki rotate --help`", err)
+		return nil, fmt.Errorf("%w\nin a git checkout, run this command in the directory that has the keys instead. Otherwise, restore the key of the CA, or use your own CA. If the key is permanently lost, see `leasehold pki rotate --help`", err)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w\nno CA was found. Do one of the following:\n  - run this command where you ran `leasehold init`, or specify --dir\n  - create a CA with `leasehold pki init`\n  - use your own CA", err)

@@ -207,8 +207,11 @@ func TestWorkingNodeIsNotRemovedUnlessItsReplacementCanStart(t *testing.T) {
 		s := newConnectedSite(t)
 		s.run("init --replace n3 " + host)
 		s.add(host+".ssh", poweredOff)
-		assert.Contains(t, s.delivery(1), "NOT REMOVED: n3")
+		out := s.delivery(1)
+		assert.Contains(t, out, "NOT REMOVED: n3")
 		assert.NotContains(t, s.read("a", "revoked.txt"), "n3")
+		assert.NotContains(t, out, "--remove n4\n", "that advice would leave n3 retired")
+		assert.Contains(t, program.Messages(t, "init", "--remove", "n4"), "also removes the working node n3")
 	}
 }
 

@@ -25,10 +25,11 @@ import (
 
 // No node runs in these tests. An HTTPS proxy responds in their place, with each host's certificate, from files in the working directory:
 //
-//	members     the IDs of the members; one that ends in ? does not respond. Without it, there is no cluster
-//	unready     no node is ready, and none joins
-//	pending-keys the settings that await a restart
-//	cluster.log gets a line for each removal
+//	members         the IDs of the members; one that ends in ? does not respond. Without it, there is no cluster
+//	unready         no node is ready, and none joins
+//	pending-keys    the settings that await a restart
+//	former-serving  the addresses of a second cluster
+//	cluster.log     gets a line for each removal
 //
 // A node joins once HOST.log shows that its service was started. Without a cluster, all nodes of a host's initial-cluster form one.
 type standInNodes struct {
@@ -127,6 +128,7 @@ func (n *standInNodes) respond(host string, r *http.Request) any {
 	switch {
 	case r.URL.Path == admin.StatusPath:
 		status := cluster.Status{ID: nodeOn(host), Ready: !durable.Exists("unready"), CommitIndex: 1}
+		status.FormerServing = strings.Fields(fileText("former-serving"))
 		return admin.NodeStatus{Status: status, PendingKeys: strings.Fields(fileText("pending-keys"))}
 	case r.URL.Path == admin.UsersPath:
 		list := admin.UserList{Time: time.Now()}

@@ -237,3 +237,10 @@ func TestRetiredAddressInAnotherClusterProvesNothing(t *testing.T) {
 	s.setMembers("n4")
 	assert.Contains(t, s.delivery(1, hurried), "the cluster does not serve")
 }
+
+func TestDeliveryFailsWhileASecondClusterServes(t *testing.T) {
+	skip.Slow(t)
+	s := newConnectedSite(t)
+	s.add("former-serving", "old:7543")
+	assert.Contains(t, s.delivery(1), "another cluster serves at old:7543")
+}

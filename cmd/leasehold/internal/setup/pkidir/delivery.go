@@ -130,7 +130,7 @@ func (d *Delivery) deliverFiles(ctx context.Context, dir *Dir, files []string) e
 		}
 		return nil
 	})
-	return cmp.Or(err, r.keptAccess(ctx))
+	return cmp.Or(err, r.keptAccess(r.askResponding(ctx)))
 }
 
 func (d *Delivery) converge(ctx context.Context, dir *Dir) error {
@@ -236,11 +236,11 @@ func (d *Delivery) await(ctx context.Context, r *round) error {
 		d.members, d.unasked = dir.askMembers(ctx)
 		switch {
 		case errors.Is(d.unasked, errNoCredentials):
-			return true, fmt.Errorf("the hosts have their files, but the cluster could not be checked: %w", d.unasked)
+			return true, fmt.Errorf("the cluster could not be checked: %w", d.unasked)
 		case len(r.awaited) > 0:
 			return false, d.checkReady(ctx, dir, r.awaited)
 		case d.unasked != nil:
-			return false, fmt.Errorf("the hosts have their files, but the cluster does not serve: %w\nrun `leasehold status` for the cause", d.unasked)
+			return false, fmt.Errorf("the cluster does not serve: %w\nrun `leasehold status` for the cause. If a majority of the nodes is lost, see docs/operations/disaster-recovery.md", d.unasked)
 		}
 		return true, nil
 	})
@@ -310,7 +310,8 @@ func (d *Delivery) finish(ctx context.Context, last, r *round) error {
 	if err := errors.Join(mismatch, err); err != nil {
 		return err
 	}
-	if err := last.keptAccess(ctx); err != nil {
+	statuses := last.askResponding(ctx)
+	if err := cmp.Or(checkOneCluster(statuses), last.keptAccess(statuses)); err != nil {
 		return err
 	}
 	if d.Only != "" {
@@ -329,6 +330,27 @@ func (d *Delivery) finish(ctx context.Context, last, r *round) error {
 	return nil
 }
 
+// checkOneCluster returns an error if a node has found a second cluster, or a member with another history.
+func checkOneCluster(statuses []admin.Node) error {
+	for _, status := range statuses {
+		if len(status.FormerServing)+len(status.Conflicts) > 0 {
+			return fmt.Errorf("%s reports that another cluster serves at %s; run `leasehold status` for the remedy",
+				printable.Line(status.ID), printable.Line(strings.Join(slices.Concat(status.FormerServing, status.Conflicts), ", ")))
+		}
+	}
+	return nil
+}
+
+// keepFlags returns the flags of init that cancel the removal of the nodes that still work, each after a space.
+func (d difference) keepFlags() (flags string) {
+	for _, node := range d.leaving {
+		if d.members.responds(node.ID) {
+			flags += " --keep " + node.ID
+		}
+	}
+	return flags
+}
+
 // check returns an error for each difference that remains.
 func (d difference) check(dir *Dir) error {
 	var all []error
@@ -337,8 +359,9 @@ func (d difference) check(dir *Dir) error {
 			printable.Line(id), siteFile))
 	}
 	for _, node := range slices.Concat(d.missing, d.joining) {
-		all = append(all, fmt.Errorf("%s (%s) is in %s, but has not joined the cluster; to drop the node, run: leasehold init%s --remove %[1]s",
-			node.ID, node.API, siteFile, dir.dirFlag()))
+		all = append(all, fmt.Errorf("%s (%s) is in %s, but has not joined the cluster\n"+
+			"  - to use another host, run: leasehold init%s --join HOST --replace %[1]s\n  - to do without it, run: leasehold init%[4]s --remove %[1]s%[5]s",
+			node.ID, node.API, siteFile, dir.dirFlag(), d.keepFlags()))
 	}
 	if len(d.missing)+len(d.joining) > 0 {
 		all = append(all, errors.New("if this follows a recovery or a restore, see \"Bring back the other hosts\" in docs/operations/disaster-recovery.md"))

@@ -206,6 +206,11 @@ func (m *Membership) tell(added []Node) {
 	for _, node := range m.restored {
 		m.note("node %s (on %s) is no longer marked as retired", node.ID, node.API.host)
 	}
+	for _, node := range m.cluster.compare(m.running).leaving {
+		if m.running.responds(node.ID) && !slices.Contains(idsOf(m.retired), node.ID) {
+			m.note("the next delivery also removes the working node %s; to keep it, run: leasehold init%s --keep %[1]s", node.ID, m.placeFlags())
+		}
+	}
 	if len(m.members)+len(m.retired) > 0 {
 		m.tellUndo(added)
 	} else {

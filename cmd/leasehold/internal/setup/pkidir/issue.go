@@ -162,6 +162,9 @@ func (c *Client) issue(ctx context.Context) (cert, key []byte, by *ca.Authority,
 	if cert, key, err = c.Place.IssueTo(c.Who, by, validity); err != nil {
 		return nil, nil, nil, err
 	}
+	if err := c.undoNarrowing(ctx, by); err != nil {
+		return nil, nil, nil, err
+	}
 	return cert, key, by, c.revokeWider()
 }
 
@@ -192,10 +195,38 @@ func (c *Client) keepGroups(ctx context.Context, by *ca.Authority) error {
 }
 
 // grantsMore reports whether a valid certificate has a group or lock that the new one lacks.
-func (c *Client) grantsMore(r ca.Record) bool {
+func (c *Client) grantsMore(r ca.Record) bool { return c.isValid(r) && len(c.lostGroups(r)) > 0 }
+
+func (c *Client) lostGroups(r ca.Record) []string {
 	next := slices.Concat(c.Who.Groups, c.Who.Locks, []string{everyone})
-	lacking := func(group string) bool { return !slices.Contains(next, group) }
-	return c.isValid(r) && slices.ContainsFunc(r.Groups(), lacking)
+	return slices.DeleteFunc(slices.Clone(r.Groups()), func(group string) bool { return slices.Contains(next, group) })
+}
+
+// undoNarrowing takes back the revocations that a mistaken run has prepared, if the new certificate has those permissions again and no
+// node has the revocations yet. The clients that still use such a certificate then keep their Leases.
+func (c *Client) undoNarrowing(ctx context.Context, by *ca.Authority) error {
+	if c.former == nil || c.cluster == nil || !c.Place.Force {
+		return nil
+	}
+	regained := slices.DeleteFunc(historyOf(*c.former, c.users), func(r ca.Record) bool {
+		return !r.Revoked(c.revoked) || len(c.lostGroups(r)) > 0
+	})
+	if len(regained) == 0 {
+		return nil
+	}
+	onNodes, err := askRevocations(ctx, &c.Dir, by)
+	if err != nil { // the revocations stay
+		return nil
+	}
+	for _, r := range regained {
+		if r.Revoked(onNodes) {
+			continue
+		}
+		if err := c.dropNarrowing(r.Fingerprint()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // revokeWider revokes the file's earlier certificates that grant more than the new one.
@@ -222,10 +253,10 @@ func (c *Client) revokeWider() error {
 	var entries []revocation.Entry
 	for _, r := range wider {
 		entries = append(entries, revocation.Entry{Name: r.Fingerprint()})
-		c.note("revoked the earlier certificate %s, because it has permissions that the new one lacks", r.Fingerprint())
+		c.note("revoked the earlier certificate %s, because the new one lacks %s", r.Fingerprint(), printable.Line(strings.Join(c.lostGroups(r), ", ")))
 	}
 	c.note("copy %s to its clients before the nodes get the revocation, or those clients lose access", printable.Line(c.path))
-	return c.addRevocations(entries, fmt.Sprintf("user %q", c.Who.User))
+	return c.addRevocations(entries, fmt.Sprintf("%s user %q", narrowingComment, c.Who.User))
 }
 
 // checkAdminRemains returns an error if revoking these certificates would lock out adminFile or the only administrator.

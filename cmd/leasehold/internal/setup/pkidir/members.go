@@ -18,6 +18,9 @@ import (
 
 // chooseNodes sets cluster and members.
 func (m *Membership) chooseNodes(hosts []string) (err error) {
+	if len(hosts) == 0 && m.Place.Given("replace") {
+		return errors.New("--replace also needs the new host; for example: leasehold init --join host4 --replace host3")
+	}
 	if len(hosts) == 0 {
 		return errors.New("no hosts specified; for example: leasehold init host1 host2 host3")
 	}

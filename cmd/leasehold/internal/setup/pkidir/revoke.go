@@ -1,6 +1,7 @@
 package pkidir
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -42,6 +43,9 @@ func (r *Revocation) Run(ctx context.Context, targets []string) (err error) {
 		return err
 	}
 	_, before, _ := r.revocations() // adding an entry reports an error
+	if err := r.confirmNarrowings(); err != nil {
+		return err
+	}
 	for _, user := range r.Users {
 		if err := r.revokeUser(user); err != nil {
 			return err
@@ -218,6 +222,37 @@ func (d *Dir) revocations() ([]byte, *revocation.List, error) {
 		err = d.checkNodes(list)
 	}
 	return text, list, err
+}
+
+// narrowingComment marks an entry that was added only because a client got a certificate with fewer permissions.
+const narrowingComment = "more permissions than the next certificate of"
+
+// confirmNarrowings removes narrowingComment from all entries. The revocation of a lost file may rely on one of them.
+func (d *Dir) confirmNarrowings() error {
+	text, err := d.readRevoked()
+	if marker := []byte(", " + narrowingComment + " "); bytes.Contains(text, marker) {
+		d.Out.Put(d.revokedPath(), bytes.ReplaceAll(text, marker, []byte(", ")), 0o644)
+	}
+	return err
+}
+
+// dropNarrowing removes a fingerprint from the list if its entry has narrowingComment.
+func (d *Dir) dropNarrowing(fingerprint string) error {
+	text, err := d.readRevoked()
+	if err != nil {
+		return err
+	}
+	var kept []byte
+	for line := range strings.Lines(string(text)) {
+		_, comment, _ := strings.Cut(line, ", ") // after the date
+		if !strings.HasPrefix(line, revocation.Entry{Name: fingerprint}.String()+" #") || !strings.HasPrefix(comment, narrowingComment) {
+			kept = append(kept, line...)
+		}
+	}
+	if len(kept) < len(text) {
+		d.Out.Put(d.revokedPath(), kept, 0o644)
+	}
+	return nil
 }
 
 // addRevocations appends the entries that are new. comment must be one line.

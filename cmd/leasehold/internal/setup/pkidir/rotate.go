@@ -190,7 +190,7 @@ func (r *Rotation) open(name string, own ca.KeyPair) (authority rotatedCA, err e
 	}
 	current := ca.KeyPairAt(filepath.Join(r.Place.Dir, name))
 	if !fileset.Exists(current.Key) && !r.LostKeys {
-		return authority, fmt.Errorf("%s does not exist; copy the current CA's key to that path, and its certificate to %s\n"+
+		return authority, fmt.Errorf("%s does not exist; run this command in the directory that has the keys, or copy the current CA's key to that path, and its certificate to %s\n"+
 			"if the key is permanently lost, add --lost-keys; every client then needs a new kubeconfig", current.Key, current.Cert)
 	}
 	if authority.old, err = r.copyCA(current, old, ca.OpenWithoutKey); err != nil {

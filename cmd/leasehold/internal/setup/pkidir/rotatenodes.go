@@ -29,7 +29,7 @@ func (r *Rotation) checkNodes(ctx context.Context) error {
 	for _, node := range r.cluster.Nodes {
 		if err := r.awaitPreviousPhase(ctx, node); err != nil {
 			return fmt.Errorf("nothing was changed, because node %s %w\n"+
-				"run `%s` to install the files of the previous rotation phase, or add --force to skip this check",
+				"if the node is down, start or replace it. Otherwise, run `%s` to install the files of the previous rotation phase. To skip this check, add --force",
 				node.ID, err, r.deliverCommand())
 		}
 	}

@@ -51,12 +51,28 @@ func (r *Rotation) checkOldUsers(ctx context.Context) error {
 				"If a user has no new kubeconfig yet, create one with the command below (add --local-proxy for a client that uses `leasehold proxy`):%s",
 				users.active+users.idle)
 		}
+		if unseen := r.unseenUsers(next); len(unseen) > 0 {
+			r.note("the nodes have not seen these users, so check that their clients have the new files before the delivery: %s", strings.Join(unseen, ", "))
+		}
 		if len(users.mixed) > 0 {
 			r.note("warning: these users have switched to the new CA, but not all their clients at once: %s\n"+
 				"the nodes cannot tell a user's clients apart, so check that each has its new file", strings.Join(users.mixed, ", "))
 		}
 		return nil
 	}
+}
+
+// unseenUsers returns the quoted names of the users who have a valid certificate, and are not among the seen ones.
+func (r *Rotation) unseenUsers(seen map[string]admin.User) (names []string) {
+	records, _ := r.records() // rotating the clients reports an error
+	_, revoked, _ := r.revocations()
+	for _, record := range records {
+		if record.Kind() == revocation.User && record.Status(revoked, r.removedCAs()) == "valid" && seen[record.Name()].Name == "" {
+			names = append(names, strconv.Quote(record.Name()))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // dropRevoked deletes the users who were revoked after their last request, so that nobody is told to issue them a certificate.

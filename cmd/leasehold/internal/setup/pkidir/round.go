@@ -11,6 +11,7 @@ import (
 
 	rbacv1 "k8s.io/api/rbac/v1"
 
+	"github.com/leasehold/leasehold/cmd/internal/admin"
 	"github.com/leasehold/leasehold/cmd/internal/printable"
 	"github.com/leasehold/leasehold/cmd/internal/revocation"
 	"github.com/leasehold/leasehold/cmd/internal/settings"
@@ -65,12 +66,12 @@ func (r *round) run(ctx context.Context) error {
 }
 
 // keptAccess returns an error if a node needs a restart before withdrawn access ends.
-func (r *round) keptAccess(ctx context.Context) error {
+func (r *round) keptAccess(statuses []admin.Node) error {
 	if r.Only != "" {
 		return nil
 	}
 	var nodes, keys []string
-	pending := r.askPendingAccess(ctx)
+	pending := r.pendingAccess(statuses)
 	for _, h := range r.hosts {
 		if own := slices.Concat(h.PendingAccess, pending[h.ID]); len(own) > 0 {
 			nodes, keys = append(nodes, h.ID), append(keys, own...)
@@ -83,16 +84,19 @@ func (r *round) keptAccess(ctx context.Context) error {
 	return preview.KeepsAccess(nodes, slices.Compact(keys))
 }
 
-// askPendingAccess returns, by node, the settings whose previous values may still grant access. A host with v0.7.0 does not report them, and
-// its node names only the settings that await a restart. Of those, a token file is emptied, and a new issuer only adds access.
-func (r *round) askPendingAccess(ctx context.Context) map[string][]string {
-	nodes := slices.DeleteFunc(slices.Clone(r.dir.cluster.Nodes), func(node Node) bool {
-		return !r.members.responds(node.ID) || r.settings[node.ID] == nil
-	})
+// askResponding returns the status of those members of the round that respond to the leader and to this machine.
+func (r *round) askResponding(ctx context.Context) []admin.Node {
+	nodes := slices.DeleteFunc(slices.Clone(r.dir.cluster.Nodes), func(node Node) bool { return !r.members.responds(node.ID) })
 	statuses, _ := r.dir.askStatus(ctx, nodes) // the members were asked in the same way
+	return slices.DeleteFunc(statuses, func(status admin.Node) bool { return status.Error != "" || r.settings[status.ID] == nil })
+}
+
+// pendingAccess returns, by node, the settings whose previous values may still grant access. A host with v0.7.0 does not report them, and
+// its node names only the settings that await a restart. Of those, a token file is emptied, and a new issuer only adds access.
+func (r *round) pendingAccess(statuses []admin.Node) map[string][]string {
 	pending := map[string][]string{}
-	for k, status := range statuses {
-		id := nodes[k].ID
+	for _, status := range statuses {
+		id := status.ID
 		pending[id] = status.PendingAccess
 		if status.PendingAccess == nil {
 			pending[id] = slices.DeleteFunc(status.PendingKeys, func(key string) bool {
