@@ -38,10 +38,8 @@ func (t *Testbed) writeSecrets() (err error) {
 	if t.etcdCA, err = newAuthority("jepsen-etcd-client-ca"); err != nil {
 		return err
 	}
-	if err := replaceFile(filepath.Join(t.secrets(), etcdCAFile), t.etcdCA.pem); err != nil {
-		return err
-	}
 	return errors.Join(t.issueAll(), t.trustPeers(t.peerCA.pem), replaceFile(filepath.Join(t.secrets(), caFile), t.clientCA.pem),
+		replaceFile(filepath.Join(t.secrets(), etcdCAFile), t.etcdCA.pem),
 		replaceFile(filepath.Join(t.secrets(), tokensFile), []byte(t.token+",admin,admin,system:masters\n")), t.writeUsers())
 }
 
