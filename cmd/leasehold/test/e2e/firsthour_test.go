@@ -22,7 +22,7 @@ import (
 func TestFirstHour(t *testing.T) {
 	t.Parallel()
 	r := follow(t)
-	r.run("rm scheduler.kubeconfig") // the printed steps have made it
+	r.run("leasehold pki revoke --user scheduler && rm scheduler.kubeconfig") // the printed steps have made it
 	client := documented(t, "install.md", "Create a client")
 	for _, command := range client {
 		r.run(command)
@@ -49,11 +49,13 @@ func TestPrintedStepsReplaceADeadNodeAtItsAddress(t *testing.T) {
 	t.Parallel()
 	r := follow(t)
 	r.stops[0]()
+	before := r.run("cat admin.kubeconfig")
+	t.Cleanup(func() { r.run("while pkill -L -F leasehold-n4/pid; do sleep 0.1; done") }) // the delivery starts it
 	r.runPrinted("leasehold init --join " + devtest.Loopback(7443) + " --replace n1")
 	r.await("leasehold cluster members --kubeconfig admin.kubeconfig", func(out string) bool {
 		return strings.Contains(out, "\nn4 ") && !strings.Contains(out, "\nn1 ")
 	})
-	assert.NotContains(t, r.run("cat admin.kubeconfig"), "node-1")
+	assert.Equal(t, before, r.run("cat admin.kubeconfig"), "no client needs a new file")
 }
 
 // elect lets client-go's elector and a manager of controller-runtime lead with no rights but those of a lock.
