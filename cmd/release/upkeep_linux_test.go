@@ -7,6 +7,7 @@ import (
 	"encoding/pem"
 	"os"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -74,7 +75,8 @@ func (s *site) losePKI() {
 	s.copyKubeconfigs()
 	refusal, _ := s.try("leasehold pki rotate switch") // it names the idle users, and can be repeated
 	for _, idle := range regexp.MustCompile(`last used at .*\n +(leasehold kubeconfig --user (\S+).*)`).FindAllStringSubmatch(refusal, -1) {
-		s.run(idle[1]+"; kubectl --kubeconfig $1.kubeconfig --context node-1 get --raw /apis >/dev/null", idle[2])
+		command := strings.Replace(idle[1], "NAMESPACE", "default", 1)
+		s.run(command+"; kubectl --kubeconfig $1.kubeconfig --context node-1 get --raw /apis >/dev/null", idle[2])
 	}
 	s.follow("certificates.md", "3. Replace the old CAs")
 	s.checkRejected("admin.lost", threeHosts...)

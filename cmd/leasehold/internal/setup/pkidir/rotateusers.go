@@ -129,6 +129,8 @@ func (d *Dir) kubeconfigCommand(name string, groups []string) string {
 	}
 	if _, lock, ok := strings.Cut(strings.Join(groups, " "), rbac.LockGroupPrefix); ok { // the nodes do not know the client's own namespace
 		words = append(words, "-n", printable.ShellWord(strings.Split(lock, ":")[0]))
+	} else if records, _ := d.records(); !slices.ContainsFunc(records, func(r ca.Record) bool { return r.Name() == name }) {
+		words = append(words, "-n NAMESPACE") // kubeconfig --force does not guess it
 	}
 	if _, err := (&ca.Person{User: name}).FileName(); err != nil {
 		words = append(words, "--out FILE")

@@ -40,7 +40,7 @@ func TestAUserOfTheOldCAIsActiveUntilAllItsClientsHaveSwitched(t *testing.T) {
 		users := d.describeOldUsers(map[string]admin.User{old.Name: old}, map[string]admin.User{next.Name: next}, now)
 		assert.Equal(t, []bool{c.active, c.idle, c.mixed}, []bool{users.active != "", users.idle != "", users.mixed != nil}, name)
 		if c.active || c.idle {
-			assert.Contains(t, users.active+users.idle, "leasehold kubeconfig --user 'Jane Doe' --group '$x' --force", name)
+			assert.Contains(t, users.active+users.idle, "leasehold kubeconfig --user 'Jane Doe' --group '$x' -n NAMESPACE --force", name)
 		}
 	}
 }
