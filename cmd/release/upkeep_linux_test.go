@@ -115,8 +115,8 @@ func (s *site) workWithGit() {
 	s.fails(s.blocks(page, "Undo a change")[0].Text)
 	s.checkRejected(laptop, threeHosts...)
 	s.run(bundled + " --unrevoke karl; git -C pki push")
-	for _, host := range threeHosts {
-		s.run("kubectl --kubeconfig $1 --server https://$2:7443 get leases", laptop, host)
+	for _, host := range threeHosts { // a node keeps another member's revocations until it next asks that member
+		s.await("kubectl --kubeconfig "+laptop+" --server https://"+host+":7443 get leases >/dev/null && echo accepted", "(?m)^accepted$")
 	}
 	s.run(job)
 }
