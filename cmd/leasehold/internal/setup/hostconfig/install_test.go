@@ -130,8 +130,6 @@ func TestInvalidSourceGivesNoBundle(t *testing.T) {
 		s.refuses("config bundle", c[2])
 		s.sh("rm -r pki; mv saved pki")
 	}
-	s.add("pki/config/rights/team.yaml.off", binding("app"))
-	assert.Contains(t, program.Messages(t, "config", "bundle"), "no setting uses pki/config/rights/team.yaml.off")
 	s.add("pki/config/rights/team.yaml", strings.Replace(binding("app"), "edit", "editor", 1))
 	assert.Contains(t, program.Messages(t, "config", "bundle"), "editor")
 	s.add("pki/config/rights/team.yaml", "kind: [")

@@ -2,15 +2,27 @@ package hostconfig
 
 import (
 	"testing"
+
+	"github.com/stretchr/testify/assert"
 )
+
+const issuers = "{apiVersion: apiserver.config.k8s.io/v1, kind: AuthenticationConfiguration, jwt: []}"
 
 func TestFilesThatNoNodeWouldUseAsMeantAreRejected(t *testing.T) {
 	s := newSite(t)
 	s.add("pki/config/rights/team.yaml", binding("app"))
+	s.add("pki/config/tokens.csv", token)
+	s.add("pki/config/authentication.yaml", issuers)
 	s.sh("cp -a pki saved")
 	for _, c := range []struct{ file, text, message string }{
 		{"proxy.env", `export PROXY_FLAGS="--log-level debug"`, "does not set PROXY_FLAGS"},
-		{"right/team.yaml", binding("app"), "no node would use the RBAC file"},
+		{"right/team.yaml", binding("app"), "RBAC files belong in"},
+		{"rights/team.ymal", binding("app"), "RBAC files belong in"},
+		{"rights/team.yaml.txt", binding("app"), "RBAC files belong in"},
+		{"server.yaml", "anonymous-auth: false", "settings belong in"},
+		{"token.csv", token, "the nodes read token-auth-file: /etc/leasehold/tokens.csv"},
+		{"tokens.csv.txt", token, "the nodes read token-auth-file"},
+		{"authentication.yml", issuers, "the nodes read authentication-config"},
 		{"n9/serve.yaml", "anonymous-auth: false", "settings belong in"},
 		{"n1/rights/team.yaml", binding("app"), "n1 would not get the changes of access"},
 		{"serve.yaml", "audit-log-path: s3://bucket/audit", "must be a local path"},
@@ -19,5 +31,25 @@ func TestFilesThatNoNodeWouldUseAsMeantAreRejected(t *testing.T) {
 		s.add("pki/config/"+c.file, c.text)
 		s.refuses("config bundle", c.message)
 		s.sh("rm -r pki; cp -a saved pki")
+	}
+}
+
+func TestUnusedFilesThatCannotWithdrawAccessAreOnlyNamed(t *testing.T) {
+	s := newSite(t)
+	s.add("pki/config/tokens.csv", token)
+	files := map[string]string{
+		"tokens.csv.bak":       token,
+		"serve.yaml.orig":      "anonymous-auth: false",
+		"rights/team.yaml.off": binding("app"),
+		"README.md":            binding("app"),
+		"notes.txt":            "ask the platform team",
+		"oidc.yaml":            issuers, // the nodes accept no issuer
+	}
+	for name, text := range files {
+		s.add("pki/config/"+name, text)
+	}
+	messages := program.Messages(t, "config", "bundle")
+	for name := range files {
+		assert.Contains(t, messages, "no setting uses pki/config/"+name)
 	}
 }

@@ -1,7 +1,6 @@
 package pkidir
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,13 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	rbacv1 "k8s.io/api/rbac/v1"
-
 	"github.com/leasehold/leasehold/cmd/internal/settings"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/fileset"
-	"github.com/leasehold/leasehold/httpapi/textfile"
 )
 
 // configDir is the directory, in --dir, with the settings of all nodes. A subdirectory with the ID of a node overrides them for that node.
@@ -101,7 +97,7 @@ func (d builder) applySource(node Node, files bundle.Files) error {
 		case files[target] != nil, name == bundle.ManifestFile, name == proxyKubeconfig:
 			return fmt.Errorf("%s: this name is reserved for a generated file; rename or delete the file", file)
 		case !isRBAC && !slices.Contains(inputs, name):
-			if err := d.skipUnused(file); err != nil {
+			if err := d.skipUnused(file, settings); err != nil {
 				return err
 			}
 			continue
@@ -124,22 +120,6 @@ func (d builder) applySource(node Node, files bundle.Files) error {
 		}
 		files[target] = append([]byte{}, data...)
 	}
-	return nil
-}
-
-// skipUnused returns an error if a file that no setting uses has permissions or settings, which may be meant to withdraw access.
-func (d builder) skipUnused(file string) error {
-	data, _ := d.Out.Read(file) // it only selects an error
-	text, _ := textfile.Text(data)
-	extension := strings.ToLower(filepath.Ext(file))
-	switch {
-	case extension != ".yaml" && extension != ".yml":
-	case strings.EqualFold(filepath.Base(file), "serve"+extension):
-		return fmt.Errorf("no node would use %s; settings belong in %s, or in %s for one node", file, d.source(bundle.SettingsFile), d.source("ID", bundle.SettingsFile))
-	case bytes.Contains(text, []byte(rbacv1.GroupName)):
-		return fmt.Errorf("no node would use the RBAC file %s; move it to %s, or out of %s", file, d.source(bundle.RightsDir), d.source())
-	}
-	d.note("warning: no setting uses %s, so it is not copied to the hosts; RBAC files belong in %s and end in .yaml", file, d.source(bundle.RightsDir))
 	return nil
 }
 
