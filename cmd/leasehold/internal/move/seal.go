@@ -157,7 +157,7 @@ func (s *sealing) seal(cmd *cobra.Command, client *etcdClient, status etcd.MoveS
 // save saves the readable objects, and the sealed ones whose values are in their seals or already in the same file.
 func (s *sealing) save(cmd *cobra.Command, client *etcdClient, gate string, revision uint64, readable, sealed []*mvccpb.KeyValue) error {
 	earlier := savedValues(client, nil, sealed)
-	if s.target.File == "" || len(readable)+len(earlier) == 0 {
+	if s.target.File == "" || len(readable)+len(sealed) == 0 {
 		return nil
 	}
 	state := fsm.New(fsm.Options{}).State()
@@ -172,8 +172,8 @@ func (s *sealing) save(cmd *cobra.Command, client *etcdClient, gate string, revi
 			earlier = savedValues(client, saved, sealed)
 		}
 	}
-	if lacking := len(sealed) - len(earlier); lacking > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %d objects were sealed by an earlier release and saved to another file; keep that file to unseal them\n", lacking)
+	if lacking := len(sealed) - len(earlier); lacking > 0 && !s.target.Force {
+		return fmt.Errorf("%s would lack %d objects that an earlier release sealed and saved to another file: name that file, or add --force if it is lost", s.target.File, lacking)
 	}
 	for _, kv := range append(earlier, readable...) {
 		object, err := client.keys.Decode(kv.Key, kv.Value)

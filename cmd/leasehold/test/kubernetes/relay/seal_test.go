@@ -189,6 +189,8 @@ func TestASealOfAnEarlierVersionIsUndoneOrGetsTheMessage(t *testing.T) {
 	for _, seal := range []string{released, "k8s\x00" + string(empty)} {
 		w.put(leases+"default/idle", seal)
 		w.refused("1 objects are still sealed", "unseal")
+		w.refused("would lack 1 objects", "seal", file+".other")
+		assert.NoFileExists(t, file+".other")
 		assert.Contains(t, w.must("unseal", file), "unsealed 1 objects")
 		assert.Equal(t, before, w.stored(leases)["default/idle"])
 	}
