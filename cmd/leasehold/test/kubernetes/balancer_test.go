@@ -127,6 +127,7 @@ func (s *tally) count(r *http.Request, a *answer, took time.Duration) {
 	case a.whole && a.code < http.StatusBadRequest:
 	case a.code == http.StatusNotFound && r.Method == http.MethodGet:
 	case a.code == http.StatusConflict && r.Method == http.MethodPost: // two electors create one Lease
+	case a.code == http.StatusConflict && path.Dir(r.URL.Path) == "/api/v1/nodes": // kube-controller-manager's taint races its status update
 	case a.code == http.StatusConflict && r.Method == http.MethodPut:
 		if path.Base(path.Dir(r.URL.Path)) == "leases" {
 			s.conflicts[path.Base(r.URL.Path)]++
