@@ -23,9 +23,9 @@ test test-extended leaselock race seeded: export GOGC = 400
 # The packages with slow tests, the longest first. make sim-smoke tests the simulator.
 SLOW  = ./cmd/leasehold/internal/setup/hostconfig ./cluster ./cmd/leasehold ./cmd/leasehold/test/deliveries
 SLOW += $(filter-out ./jepsen/sim/,$(call packages-with,skip\.Slow\b|testing\.Short\b,fsm cluster httpapi cmd jepsen))
-test-extended: ## Run all tests of the packages that have slow ones, such as lock and the chaos harness; needs no root and no installation
+test-extended: ## Run the slow tests that make test leaves out, such as those of lock and the chaos harness; needs no root and no installation
 	@echo "compiling the tests"; $(call compile-tests,$(SLOW))
-	$(GOTEST) -p 4 -parallel 4 -timeout 20m $(SLOW)
+	@$(GOTEST) -p 4 -parallel 4 -timeout 20m -run "^($$(awk -f .make/slow-tests.awk $(wildcard $(SLOW:=/*_test.go))))\$$" $(SLOW)
 
 conformance: ## Compare Leasehold's responses with those recorded from kube-apiserver, and print the differences and totals
 	$(GOTEST) -v -run '^Test(Gated)?(InProcess|ThreeNodes)$$' ./httpapi/conformance ./cmd/leasehold/test/conformance
