@@ -186,8 +186,9 @@ func (d *Delivery) result() error {
 			continue
 		}
 		missed = append(missed, h.ID)
-		if h.cause() != "" && !isTerminal(d.Out) { // cron mails only standard error
-			causes = append(causes, "\nNOT UPDATED: "+h.ID+": "+printable.Lines(h.cause()))
+		alike := d.ids(func(other *Host) bool { return !other.installed && other.cause() == h.cause() })
+		if h.cause() != "" && alike[0] == h.ID && !isTerminal(d.Out) { // cron mails only standard error
+			causes = append(causes, "\nNOT UPDATED: "+strings.Join(alike, " ")+": "+printable.Lines(h.cause()))
 		}
 	}
 	if len(missed) == 0 {

@@ -332,7 +332,7 @@ func TestOnlyUnrevokeUndoesARevocation(t *testing.T) {
 
 	s.sh("rm pki/revoked.txt")
 	s.run("config bundle")
-	s.refuses("config install --root b b.bundle", "add --unrevoke alice to undo it")
+	s.refuses("config install --root b b.bundle", "to undo it, add --unrevoke alice")
 	s.refuses("config install --unrevoke bob --root b b.bundle", "lacks the revocation")
 	assert.Contains(t, s.run("config install --unrevoke alice --root b b.bundle"), `undid the revocation of user "alice"`)
 	assert.False(t, s.revokes("b", "alice"))

@@ -208,6 +208,7 @@ func TestGitStagesNoSecretOfAnyCommand(t *testing.T) {
 	s.run("init a b c")
 	s.sh("git init --quiet; mkdir sub")
 	s.add("pki/config/tokens.csv", token)
+	s.sh("cp pki/n1/server.key pki/config/privkey.pem")
 	for _, command := range []string{"init --join d", "pki renew", "kubeconfig --user u --out sub/[u].yaml", "pki user --user v --out sub/v", "pki init --dir more"} {
 		s.run(command)
 	}
@@ -219,6 +220,9 @@ func TestProblemWithGitLetsOnlyRevocationsThrough(t *testing.T) {
 	skip.Slow(t)
 	for message, problem := range map[string]string{
 		"git tracks the private key": "git add --force ca.key",
+		"rm --cached config/own.pem": "cp ca.key config/own.pem; git add --all",
+		"rm --cached authorizer":     "cp ../admin.kubeconfig authorizer; git add --all",
+		"is not sparse":              "git update-index --skip-worktree config/serve.yaml",
 		"`git ls-files` failed":      "echo corrupt >.git/index",
 		"is not checked out":         "mkdir config/shared; git update-index --add --cacheinfo 160000,$(git rev-parse HEAD),config/shared",
 	} {
@@ -319,4 +323,71 @@ func TestEarlierCommitUndoesNoLaterOne(t *testing.T) {
 	s.deliver("config bundle")
 	s.run("config bundle --dir job")
 	s.refuses("config install --root a a.bundle", "that your checkout lacks")
+}
+
+func TestBranchWhoseCommitWasRebasedUndoesNoOtherCommit(t *testing.T) {
+	skip.Slow(t)
+	s := newSite(t).inGit()
+	s.sh("git clone --quiet pki branch")
+	s.add("branch/config/rights/one.yaml", binding("one"))
+	s.commit("branch", "one")
+	s.add("pki/config/rights/two.yaml", binding("two"))
+	s.commit("pki", "two")
+	s.sh("git -C pki fetch --quiet ../branch; git -C pki cherry-pick FETCH_HEAD")
+	s.deliver("config bundle")
+	s.add("branch/config/rights/three.yaml", binding("three"))
+	s.commit("branch", "three")
+	s.run("config bundle --dir branch")
+	s.refuses("config install --root a a.bundle", "that your checkout lacks")
+	s.sh("git -C branch pull --quiet --rebase")
+	s.deliver("config bundle --dir branch")
+	assert.Equal(t, "one.yaml\nthree.yaml\ntwo.yaml\n", s.sh("ls a/etc/leasehold/rights"))
+}
+
+func TestCheckoutThatLacksARevocationIsToldOnceToPull(t *testing.T) {
+	skip.Slow(t)
+	s := newConnectedSite(t)
+	s.run("kubeconfig --user alice")
+	s.inGit().sh("git clone --quiet pki colleague")
+	s.run("pki revoke --user alice --dir colleague")
+	s.commit("colleague", "revoke")
+	s.delivery(0, "--dir", "colleague")
+	assert.Regexp(t, `(?s)NOT UPDATED: n1 n2 n3: .*to keep the revocation, pull its commit`, s.delivery(1))
+}
+
+func TestOutdatedSubmoduleBringsNoPermissionBack(t *testing.T) {
+	skip.Slow(t)
+	const git = "git -c protocol.file.allow=always "
+	s := newSite(t).inGit()
+	s.sh("git init --quiet shared; rmdir pki/config/rights")
+	s.add("shared/team.yaml", binding("app"))
+	s.commit("shared", "grant")
+	s.sh(git + `-C pki submodule --quiet add "$PWD/shared" config/rights`)
+	s.commit("pki", "submodule")
+	s.sh(git + "clone --quiet --recurse-submodules pki colleague")
+
+	s.sh("git -C shared mv team.yaml team.yaml.off")
+	s.commit("shared", "withdraw")
+	s.sh("git -C pki/config/rights pull --quiet")
+	s.deliver("config bundle") // a submodule may be ahead
+	s.commit("pki", "withdraw")
+	s.sh(git + "-C colleague pull --quiet")
+	s.refuses("config bundle --dir colleague", "lacks the recorded commit")
+	s.sh(git + "-C colleague submodule --quiet update --init --recursive")
+	s.deliver("config bundle --dir colleague")
+	assert.NoFileExists(t, "a/etc/leasehold/rights/team.yaml")
+}
+
+func TestUntrackingTheTokensRemovesNoneFromTheHosts(t *testing.T) {
+	skip.Slow(t)
+	s := newSite(t).inGit()
+	s.add("pki/config/tokens.csv", token)
+	s.sh("git -C pki add --force config/tokens.csv")
+	s.commit("pki", "track")
+	s.deliver("config bundle")
+	s.sh("git -C pki rm --quiet --cached config/tokens.csv")
+	s.commit("pki", "untrack")
+	s.sh("git clone --quiet pki job")
+	s.run("config bundle --dir job")
+	s.refuses("config install --root a a.bundle", "git does not track tokens.csv")
 }

@@ -33,7 +33,7 @@ func (i *installer) problems(ctx context.Context) (warnings string, all []error)
 	}
 	all = []error{i.invalid, i.guardIdentity(), err}
 	if i.host.Node == i.next.Node {
-		all = append(all, i.guardAge(), i.guardUnversioned(), i.guardEdits(), i.revoked.guard(), i.guardMembers(ctx), i.guardData())
+		all = append(all, i.guardAge(), i.guardUnversioned(), i.guardEdits(), i.revoked.guard(i.next.Git != nil), i.guardMembers(ctx), i.guardData())
 	}
 	return warnings, slices.DeleteFunc(all, func(err error) bool { return err == nil })
 }
@@ -105,7 +105,7 @@ func (i *installer) guardAge() error {
 			"  - to keep the changes, commit and push them from the checkout that made them, then run `git pull` in your checkout\n" +
 			"  - if they are already pushed, run `leasehold config deliver` again from the checkout that made them\n  - to discard them, run `leasehold config adopt --prefer config`")
 	default:
-		return fmt.Errorf("the installed bundle is from a git commit, dated %s, that your checkout lacks\n"+
+		return fmt.Errorf("the installed bundle is from a git history, last changed at %s, with a commit that your checkout lacks\n"+
 			"  - to keep the commit, push it from the checkout that has it, then run `git pull` in your checkout\n  - if the commit was discarded, run `leasehold config adopt --prefer config`", installed.Git.Head.Format(time.RFC3339))
 	}
 	return nil

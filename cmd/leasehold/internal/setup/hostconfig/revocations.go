@@ -103,11 +103,15 @@ func (r revocations) appendEntries(list []byte, entries []revocation.Entry) []by
 }
 
 // guard returns an error if the bundle lacks a revocation, because a new node would not get it.
-func (r revocations) guard() error {
+func (r revocations) guard(fromGit bool) error {
+	remedy := "run `leasehold config adopt`"
+	if fromGit { // an adoption would conflict with the other checkout's commit
+		remedy = "pull its commit or, if there is none, " + remedy
+	}
 	var faults []error
 	for _, entry := range r.lacking[:min(len(r.lacking), 20)] {
 		faults = append(faults, fmt.Errorf("the bundle lacks the revocation of %s, so the bundle may have been built from an outdated copy of the pki directory\n"+
-			"  run `leasehold config adopt` to keep the revocation, or add --unrevoke %s to undo it", entry, printable.ShellWord(entry.Name)))
+			"  to keep the revocation, %s; to undo it, add --unrevoke %s", entry, remedy, printable.ShellWord(entry.Name)))
 	}
 	return errors.Join(faults...)
 }

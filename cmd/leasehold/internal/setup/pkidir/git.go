@@ -62,12 +62,8 @@ func (d *Dir) readCheckout() *checkout {
 		return c
 	}
 	tracked := c.lines("ls-files")
-	if k := slices.IndexFunc(tracked, func(name string) bool { return path.Ext(name) == ".key" }); k >= 0 {
-		c.err = fmt.Errorf("git tracks the private key %s; untrack all keys with: git -C %s rm --cached '*.key'\n"+
-			"if a commit with a key has left this machine, also replace the CAs with `leasehold pki rotate`",
-			printable.Line(filepath.Join(c.dir, tracked[k])), printable.ShellWord(c.dir))
-	}
-	if !slices.Contains(tracked, siteFile) || !c.hasRevision("HEAD") {
+	c.checkNoKeys()
+	if !slices.Contains(tracked, siteFile) || c.query("rev-parse", "--quiet", "--verify", "HEAD") == "" {
 		return c
 	}
 	if c.run("rev-parse", "--is-shallow-repository") == "true\n" {
@@ -81,7 +77,7 @@ func (d *Dir) readCheckout() *checkout {
 		c.history.Commits = append(c.history.Commits, shortDigest(identity+"\n"))
 	}
 	paths := slices.Concat([]string{configDir, siteFile, bundle.RevokedFile, "*ca.crt"}, c.linkTargets(d))
-	c.checkSubmodules(paths)
+	c.checkComplete(paths)
 	c.addVersions(paths)
 	c.addFirst()
 	return c
@@ -118,12 +114,13 @@ func (c *checkout) lines(arguments ...string) []string {
 	return strings.FieldsFunc(c.run(arguments...), func(r rune) bool { return r == '\n' })
 }
 
-func (c *checkout) hasRevision(name string) bool {
-	_, err := runGit(c.dir, "rev-parse", "--quiet", "--verify", name)
+// query is run for a command that exits with 1 if it finds nothing.
+func (c *checkout) query(arguments ...string) string {
+	out, err := runGit(c.dir, arguments...)
 	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 1 {
 		c.err = cmp.Or(c.err, err)
 	}
-	return err == nil
+	return out
 }
 
 func shortDigest(text string) string { return fmt.Sprintf("%.6x", sha256.Sum256([]byte(text))) }
@@ -147,15 +144,46 @@ func (c *checkout) linkTargets(d *Dir) (targets []string) {
 	return slices.Compact(targets)
 }
 
-// checkSubmodules sets err if a submodule is an empty directory, which would look like a removal of its files.
-func (c *checkout) checkSubmodules(paths []string) {
-	for _, line := range c.lines(append([]string{"ls-files", "--stage", "--"}, paths...)...) {
-		_, name, _ := strings.Cut(line, "\t")
-		if dir := filepath.Join(c.dir, name); strings.HasPrefix(line, "160000 ") && !fileset.Exists(filepath.Join(dir, ".git")) {
-			c.err = cmp.Or(c.err, fmt.Errorf("the git submodule %s is not checked out; run: git -C %s submodule update --init --recursive",
-				printable.Line(dir), printable.ShellWord(c.dir)))
+// checkNoKeys sets err if git tracks a private key, in PEM or in a kubeconfig.
+func (c *checkout) checkNoKeys() {
+	out := c.query("grep", "--cached", "--no-color", "--no-full-name", "--files-with-matches", "--extended-regexp",
+		"-e", `-----BEGIN [A-Z ]*PRIVATE KEY-----`, "-e", `client-key-data"?: *"?[A-Za-z0-9+/]{40}`)
+	if out == "" {
+		return
+	}
+	names := strings.Split(strings.TrimSuffix(out, "\n"), "\n")
+	command := "git -C " + printable.ShellWord(c.dir) + " rm --cached"
+	for _, name := range names {
+		command += " " + printable.ShellWord(name)
+	}
+	c.err = cmp.Or(c.err, fmt.Errorf("git tracks the private key %s; add it to %s, and run: %s\n"+
+		"if a commit with a key has left this machine, also replace that key. `leasehold pki rotate` replaces the cluster's own",
+		printable.Line(filepath.Join(c.dir, names[0])), ignoreFile, printable.Lines(command)))
+}
+
+// checkComplete sets err if the working tree hides what the index has. That would look like a removal or a revert.
+func (c *checkout) checkComplete(paths []string) {
+	for _, line := range c.lines(append([]string{"ls-files", "-v", "--stage", "--"}, paths...)...) {
+		entry, name, _ := strings.Cut(line, "\t")
+		fields := strings.Fields(entry) // status, mode, object and stage
+		switch file := printable.Line(filepath.Join(c.dir, name)); {
+		case fields[0] != "H":
+			c.err = cmp.Or(c.err, fmt.Errorf("git does not compare %s with its last commit; finish any merge, and use a checkout that is not sparse", file))
+		case fields[1] == "160000" && !c.submoduleHas(name, fields[2]):
+			c.err = cmp.Or(c.err, fmt.Errorf("the git submodule %s is not checked out, or lacks the recorded commit; run: git -C %s submodule update --init --recursive",
+				file, printable.ShellWord(c.dir)))
 		}
 	}
+}
+
+// submoduleHas reports whether a submodule is at a commit or a later one. By default, git pull leaves it where it was.
+func (c *checkout) submoduleHas(name, commit string) bool {
+	dir := filepath.Join(c.dir, name)
+	if !fileset.Exists(filepath.Join(dir, ".git")) {
+		return false
+	}
+	_, err := runGit(dir, "merge-base", "--is-ancestor", commit, "HEAD")
+	return err == nil
 }
 
 // addVersions sets Versions, Uncommitted and Dirty. A version includes how often its file has had that content, so that an earlier one does
@@ -173,7 +201,8 @@ func (c *checkout) addVersions(paths []string) {
 		key := name + "\n" + strings.Trim(blob, "0\n") // a deleted file has zeros in the log, and no hash
 		times[key]++
 		c.history.Versions = append(c.history.Versions, shortDigest(fmt.Sprint(times[key], key)))
-		c.known[name] = !fileset.Exists(filepath.Join(c.dir, name)) // one that exists may be ignored by now
+		// A file that exists may be ignored by now. One that matches a rule may have been untracked, and exist in another checkout.
+		c.known[name] = !fileset.Exists(filepath.Join(c.dir, name)) && !matchesAny(dirRules, name)
 	}
 	for _, line := range list("log", "--no-show-signature", "--format=", "--raw", "--no-abbrev", "--no-renames", "--no-relative", base) {
 		if change, name, ok := strings.Cut(line, "\t"); ok {
