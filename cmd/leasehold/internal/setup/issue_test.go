@@ -87,7 +87,7 @@ func TestNarrowingRevokesEveryEarlierCertificateOfTheFile(t *testing.T) {
 
 	wide := issued(t, "renamed", "kubeconfig --user job --lock job,more --force --out renamed")
 	assert.False(t, isRevoked(t, narrow))
-	run(t, "kubeconfig --user job --lock job --force --out renamed")
+	assert.Equal(t, "renamed\n", run(t, "kubeconfig --user job --lock job --force --out renamed"))
 	assert.True(t, isRevoked(t, wide))
 	assert.False(t, isRevoked(t, narrow))
 

@@ -1,9 +1,11 @@
 package hostconfig
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/internal/revocation"
@@ -110,4 +112,35 @@ func TestRevokingTheAdminAsksForTheCA(t *testing.T) {
 	s.sh("mv pki/ca.crt pki/ca.key .")
 	s.refuses("pki revoke --user admin", "specify --ca-cert")
 	s.run("pki revoke --user admin --ca-cert ca.crt --ca-key ca.key")
+}
+
+func TestRevokingAUserWhoWouldKeepAStaticTokenNeedsForce(t *testing.T) {
+	s := newSite(t)
+	s.run("kubeconfig --user app")
+	s.add("pki/config/tokens.csv", token)
+	s.refuses("pki revoke --user app", "delete its line in pki/config/tokens.csv")
+	s.add("pki/config/serve.yaml", "token-auth-file: robots.csv")
+	s.sh("mv pki/config/tokens.csv pki/config/robots.csv")
+	s.refuses("pki revoke --user app", "delete its line in pki/config/robots.csv")
+	s.deliver("pki revoke --user app --force")
+	assert.True(t, s.revokes("a", "app"))
+}
+
+func TestRevokingTheAdminOfAnotherDirectorySaysHowToReplaceItsFile(t *testing.T) {
+	for _, hosts := range []string{"d e f", "a b c"} {
+		s := newSite(t)
+		t.Chdir(s.sh("mkdir other; printf %s $PWD/other"))
+		s.run("init " + hosts)
+		before := s.sh("cat admin.kubeconfig")
+		messages := program.Messages(t, "pki", "revoke", "--user", "admin", "--dir", "../pki")
+		assert.Equal(t, before, s.sh("cat admin.kubeconfig"))
+		assert.NotContains(t, messages, "replaced")
+
+		_, command, found := strings.Cut(messages, "this cluster's, run: leasehold ")
+		require.True(t, found, messages)
+		t.Chdir("..")
+		s.run(strings.Split(command, "\n")[0])
+		s.deliver("config bundle")
+		assert.False(t, s.revokes("a", "admin"))
+	}
 }

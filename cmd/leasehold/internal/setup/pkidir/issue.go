@@ -302,7 +302,9 @@ func (c *Client) finish(data []byte) error {
 	if !c.narrowed {
 		return nil
 	}
-	return c.deliverRevocations()
+	err := c.deliverRevocations()
+	c.plan.lines = nil // standard output has only the names of the files
+	return err
 }
 
 func namespaceOf(r ca.Record) string { return cmp.Or(r.Namespace, "default") }

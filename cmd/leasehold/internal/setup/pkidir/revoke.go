@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/ca"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/fileset"
+	"github.com/leasehold/leasehold/httpapi/auth"
 	"github.com/leasehold/leasehold/httpapi/textfile"
 )
 
@@ -66,11 +67,18 @@ func (r *Revocation) Run(ctx context.Context, targets []string) (err error) {
 	if r.cluster == nil {
 		return r.deliverRevocations()
 	}
+	if err := r.replaceAdmin(ctx, before, list); err != nil {
+		return err
+	}
+	return r.deliverRevocations()
+}
+
+// replaceAdmin renews adminFile if this run revokes its certificate, or else says how to do that.
+func (r *Revocation) replaceAdmin(ctx context.Context, before, list *revocation.List) error {
 	revokedNow := func(c ca.Record) bool { return r.owns(c, r.known) && c.Revoked(list) && !c.Revoked(before) }
 	if slices.ContainsFunc(ca.IssuedAt(adminFile), revokedNow) {
 		c, err := r.clientRenewal(ctx)
 		if err == nil {
-			r.note("replaced the revoked certificate in %s with a new one", adminFile)
 			c.revoked = before
 			c.replaces = revokedNow
 			err = c.rewrite(adminFile)
@@ -78,10 +86,20 @@ func (r *Revocation) Run(ctx context.Context, targets []string) (err error) {
 		if err != nil {
 			return fmt.Errorf("nothing was changed. This command would revoke the certificate in %s, but failed to issue a replacement: %w\nto issue the replacement with your own CA, specify --ca-cert and --ca-key", adminFile, err)
 		}
-	} else if !fileset.Exists(adminFile) && slices.Contains(r.Users, "admin") && !r.KeepNewest {
+		data, _ := r.Out.Read(adminFile) // it was just read
+		if !slices.ContainsFunc(ca.IssuedIn(adminFile, data), revokedNow) {
+			r.note("replaced the revoked certificate in %s with a new one", adminFile)
+			return nil
+		}
+	}
+	switch {
+	case !slices.Contains(r.Users, "admin") || r.KeepNewest:
+	case fileset.Exists(adminFile):
+		r.note("the %s here was not changed; in the directory that has this cluster's, run: leasehold kubeconfig --user admin --group system:masters --force", adminFile)
+	default:
 		r.note("to create a new %s, run: leasehold kubeconfig%s --user admin --group system:masters", adminFile, r.placeFlags())
 	}
-	return r.deliverRevocations()
+	return nil
 }
 
 // deliverRevocations says how the nodes get a changed list.
@@ -116,6 +134,11 @@ func (r *Revocation) checkNoCopyStaysValid(list *revocation.List) error {
 // revokeUser revokes by name and time, which includes certificates that were never recorded. Times have only seconds, so it adds the
 // fingerprints that the time misses.
 func (r *Revocation) revokeUser(user string) error {
+	if file := r.tokenFileOf(user); file != "" && !r.KeepNewest && !r.Force {
+		return fmt.Errorf("nothing was changed, because user %q would keep access with a static token\n"+
+			"  - to withdraw the token, delete its line in %s. The next delivery applies that\n"+
+			"  - to revoke only the user's certificates, add --force", user, file)
+	}
 	own := slices.DeleteFunc(slices.Clone(r.known), func(c ca.Record) bool { return c.Kind() != revocation.User || c.Name() != user })
 	if len(own) == 0 && (!r.Force || r.KeepNewest) {
 		return fmt.Errorf("user %q has no recorded certificate, so nothing was changed\n"+
@@ -134,6 +157,24 @@ func (r *Revocation) revokeUser(user string) error {
 	}
 	r.note("revoked the certificates of user %q: %d found in --dir. Older certificates of this user are revoked too, even if --dir has no record of them", user, len(own))
 	return r.addRevocations(entries, fmt.Sprintf("%q", user))
+}
+
+// tokenFileOf returns a file in configDir that gives a user a static token, or "".
+func (d *Dir) tokenFileOf(user string) string {
+	for _, id := range append([]string{""}, idsOf(cmp.Or(d.cluster, &Cluster{}).Nodes)...) {
+		name := tokensFile
+		if layer, err := d.sourceSettings(id); err == nil && layer.Has("token-auth-file") {
+			name = layer.Value("token-auth-file")
+		}
+		data, _ := d.Out.Read(d.source(id, name)) // it is usually missing
+		tokens, _, _ := auth.ReadTokens(data)     // a delivery rejects an invalid file
+		for _, holder := range tokens {
+			if holder.Name == user {
+				return d.source(id, name)
+			}
+		}
+	}
+	return ""
 }
 
 func (r *Revocation) revokeOne(target string) error {
@@ -250,6 +291,7 @@ func (d *Dir) dropNarrowing(fingerprint string) error {
 		}
 	}
 	if len(kept) < len(text) {
+		d.note("canceled the revocation of the certificate %s, because the new one has its permissions again", fingerprint)
 		d.Out.Put(d.revokedPath(), kept, 0o644)
 	}
 	return nil
