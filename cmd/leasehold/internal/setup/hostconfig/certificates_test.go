@@ -122,7 +122,10 @@ func TestRevokingAUserWhoWouldKeepAStaticTokenNeedsForce(t *testing.T) {
 	s.add("pki/config/serve.yaml", "token-auth-file: robots.csv")
 	s.sh("mv pki/config/tokens.csv pki/config/robots.csv")
 	s.refuses("pki revoke --user app", "delete its line in pki/config/robots.csv")
-	s.deliver("pki revoke --user app --force")
+	s.run("pki revoke --user app --force")
+	out, _ := program.Run(t, "config", "install", "--dry-run", "--root", "a", "a.bundle") // it fails because there are changes
+	assert.Contains(t, out, `revokes certificates of user "app", who KEEPS a static token`)
+	s.install(".bundle", "a")
 	assert.True(t, s.revokes("a", "app"))
 }
 

@@ -82,11 +82,15 @@ func (i *installer) describe(ctx context.Context, r *preview.Report) (problems [
 }
 
 func (i *installer) describeChanges(ctx context.Context, r *preview.Report) {
-	r.Compare(i.config(i.hostSettings(), nil), i.config(i.settings, i.next.Content))
+	next := i.config(i.settings, i.next.Content)
+	r.Compare(i.config(i.hostSettings(), nil), next)
 	for _, entry := range i.revoked.added {
 		what := strings.TrimSpace(i.revoked.lines[entry.String()]) // the comment names the owner of a fingerprint
 		if entry.Kind != revocation.Certificate {
 			what = fmt.Sprintf("certificates of %s %q", entry.Kind, entry.Name)
+		}
+		if entry.Kind == revocation.User && next.Tokens().HasUser(entry.Name) { // a checkout may not have had the tokens
+			what += ", who KEEPS a static token"
 		}
 		r.Changes = append(r.Changes, "revokes "+what)
 		if entry.Kind == revocation.Node {

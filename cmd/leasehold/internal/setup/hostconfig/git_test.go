@@ -355,27 +355,40 @@ func TestCheckoutThatLacksARevocationIsToldOnceToPull(t *testing.T) {
 	assert.Regexp(t, `(?s)NOT UPDATED: n1 n2 n3: .*to keep the revocation, pull its commit`, s.delivery(1))
 }
 
-func TestOutdatedSubmoduleBringsNoPermissionBack(t *testing.T) {
+func TestOutdatedSubmoduleUndoesNoChange(t *testing.T) {
 	skip.Slow(t)
 	const git = "git -c protocol.file.allow=always "
-	s := newSite(t).inGit()
-	s.sh("git init --quiet shared; rmdir pki/config/rights")
-	s.add("shared/team.yaml", binding("app"))
-	s.commit("shared", "grant")
-	s.sh(git + `-C pki submodule --quiet add "$PWD/shared" config/rights`)
-	s.commit("pki", "submodule")
-	s.sh(git + "clone --quiet --recurse-submodules pki colleague")
+	for module, link := range map[string]string{"config/rights": "", "policy": "ln -s ../policy/rbac pki/config/rights"} {
+		s := newSite(t).inGit()
+		s.sh("git init --quiet shared; rmdir pki/config/rights; " + link)
+		s.add("shared/team.yaml", binding("app"))
+		if link != "" {
+			s.sh("cd shared; mkdir rbac; mv team.yaml rbac")
+		}
+		s.commit("shared", "grant")
+		s.sh(git + `-C pki submodule --quiet add "$PWD/shared" ` + module)
+		s.commit("pki", "submodule")
+		s.sh(git + "clone --quiet --recurse-submodules pki colleague")
+		follow := func() {
+			s.deliver("config bundle")
+			s.sh(git + "-C colleague pull --quiet")
+			s.refuses("config bundle --dir colleague", "git -C colleague submodule update --init --recursive -- "+module)
+			s.sh(git + "-C colleague submodule --quiet update --init --recursive -- " + module)
+			s.deliver("config bundle --dir colleague")
+		}
 
-	s.sh("git -C shared mv team.yaml team.yaml.off")
-	s.commit("shared", "withdraw")
-	s.sh("git -C pki/config/rights pull --quiet")
-	s.deliver("config bundle") // a submodule may be ahead
-	s.commit("pki", "withdraw")
-	s.sh(git + "-C colleague pull --quiet")
-	s.refuses("config bundle --dir colleague", "lacks the recorded commit")
-	s.sh(git + "-C colleague submodule --quiet update --init --recursive")
-	s.deliver("config bundle --dir colleague")
-	assert.NoFileExists(t, "a/etc/leasehold/rights/team.yaml")
+		s.sh(`find shared -name team.yaml -exec mv {} {}.off \;`)
+		s.commit("shared", "withdraw")
+		s.sh(`git -C "pki/$0" pull --quiet`, module)
+		s.refuses("config bundle", "git -C pki add -- "+module)
+		s.commit("pki", "withdraw")
+		follow()
+		assert.NoFileExists(t, "a/etc/leasehold/rights/team.yaml")
+
+		s.sh("git -C pki revert --no-edit HEAD; " + git + "-C pki submodule --quiet update")
+		follow()
+		assert.FileExists(t, "a/etc/leasehold/rights/team.yaml")
+	}
 }
 
 func TestUntrackingTheTokensRemovesNoneFromTheHosts(t *testing.T) {

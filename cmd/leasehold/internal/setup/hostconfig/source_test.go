@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 )
 
 const issuers = "{apiVersion: apiserver.config.k8s.io/v1, kind: AuthenticationConfiguration, jwt: []}"
@@ -38,7 +40,10 @@ func TestUnusedFilesThatCannotWithdrawAccessAreOnlyNamed(t *testing.T) {
 	s := newSite(t)
 	s.add("pki/config/tokens.csv", token)
 	files := map[string]string{
-		"tokens.csv.bak":       token,
+		"tokens.csv.2":         token,
+		"tokens.bak":           token,
+		"tokens.example.csv":   token,
+		"make-token.sh":        "openssl rand -hex 32",
 		"serve.yaml.orig":      "anonymous-auth: false",
 		"rights/team.yaml.off": binding("app"),
 		"README.md":            binding("app"),
@@ -52,4 +57,16 @@ func TestUnusedFilesThatCannotWithdrawAccessAreOnlyNamed(t *testing.T) {
 	for name := range files {
 		assert.Contains(t, messages, "no setting uses pki/config/"+name)
 	}
+}
+
+func TestMisnamedFileFailsTheDeliveryButDelaysNoRevocation(t *testing.T) {
+	skip.Slow(t)
+	s := newConnectedSite(t)
+	s.run("kubeconfig --user alice")
+	s.add("pki/config/rights/team.yaml", binding("app"))
+	s.add("pki/config/server.yaml", "anonymous-auth: false")
+	s.run("pki revoke --user alice")
+	assert.Contains(t, s.delivery(1), "no node would use pki/config/server.yaml")
+	assert.True(t, s.revokes("a", "alice"))
+	assert.NoFileExists(t, "a/etc/leasehold/rights/team.yaml")
 }

@@ -34,6 +34,7 @@ type Dir struct {
 	onlyCertificates bool
 	// ignoresGitError builds bundles although git has failed. Only their revocations may be installed.
 	ignoresGitError bool
+	misplaced       error // set while bundles are built; it stops a delivery of anything but revocations
 	git             func() *checkout
 	byInit          bool // see IgnoreSecrets
 }

@@ -128,15 +128,22 @@ func shortDigest(text string) string { return fmt.Sprintf("%.6x", sha256.Sum256(
 // nameOf returns the name under which git may know a file.
 func (c *checkout) nameOf(file string) string { return relative(resolved(c.dir), resolved(file)) }
 
-// linkTargets returns the directories and files of this repository to which links in configDir lead.
+// linkTargets returns the directories and files of this repository to which links in configDir lead, and the submodules that contain them.
 func (c *checkout) linkTargets(d *Dir) (targets []string) {
 	top := strings.TrimSuffix(c.run("rev-parse", "--show-toplevel"), "\n")
 	names, _ := d.Out.List(d.source()) // building a bundle reports an error
 	for _, name := range names {
 		for ; name != "."; name = path.Dir(name) {
 			info, err := os.Lstat(d.source(name))
-			if err == nil && info.Mode()&os.ModeSymlink != 0 && filepath.IsLocal(relative(top, resolved(d.source(name)))) {
-				targets = append(targets, c.nameOf(d.source(name)))
+			target := resolved(d.source(name))
+			if err != nil || info.Mode()&os.ModeSymlink == 0 || !filepath.IsLocal(relative(top, target)) {
+				continue
+			}
+			targets = append(targets, c.nameOf(target))
+			for parent := filepath.Dir(target); len(parent) > len(top); parent = filepath.Dir(parent) {
+				if fileset.Exists(filepath.Join(parent, ".git")) {
+					targets = append(targets, c.nameOf(parent))
+				}
 			}
 		}
 	}
@@ -169,21 +176,18 @@ func (c *checkout) checkComplete(paths []string) {
 		switch file := printable.Line(filepath.Join(c.dir, name)); {
 		case fields[0] != "H":
 			c.err = cmp.Or(c.err, fmt.Errorf("git does not compare %s with its last commit; finish any merge, and use a checkout that is not sparse", file))
-		case fields[1] == "160000" && !c.submoduleHas(name, fields[2]):
-			c.err = cmp.Or(c.err, fmt.Errorf("the git submodule %s is not checked out, or lacks the recorded commit; run: git -C %s submodule update --init --recursive",
-				file, printable.ShellWord(c.dir)))
+		case fields[1] == "160000" && !c.submoduleIsAt(name, fields[2]):
+			c.err = cmp.Or(c.err, fmt.Errorf("the git submodule %s is not checked out at its recorded commit\n"+
+				"  - to use that commit, run: git -C %s submodule update --init --recursive -- %s\n"+
+				"  - if you have changed the submodule on purpose, run: git -C %[2]s add -- %[3]s",
+				file, printable.ShellWord(c.dir), printable.ShellWord(name)))
 		}
 	}
 }
 
-// submoduleHas reports whether a submodule is at a commit or a later one. By default, git pull leaves it where it was.
-func (c *checkout) submoduleHas(name, commit string) bool {
-	dir := filepath.Join(c.dir, name)
-	if !fileset.Exists(filepath.Join(dir, ".git")) {
-		return false
-	}
-	_, err := runGit(dir, "merge-base", "--is-ancestor", commit, "HEAD")
-	return err == nil
+// submoduleIsAt reports whether a submodule has a commit checked out. By default, git pull leaves it where it was.
+func (c *checkout) submoduleIsAt(name, commit string) bool {
+	return fileset.Exists(filepath.Join(c.dir, name, ".git")) && c.run("-C", name, "rev-parse", "HEAD") == commit+"\n"
 }
 
 // addVersions sets Versions, Uncommitted and Dirty. A version includes how often its file has had that content, so that an earlier one does

@@ -168,10 +168,8 @@ func (d *Dir) tokenFileOf(user string) string {
 		}
 		data, _ := d.Out.Read(d.source(id, name)) // it is usually missing
 		tokens, _, _ := auth.ReadTokens(data)     // a delivery rejects an invalid file
-		for _, holder := range tokens {
-			if holder.Name == user {
-				return d.source(id, name)
-			}
+		if tokens.HasUser(user) {
+			return d.source(id, name)
 		}
 	}
 	return ""

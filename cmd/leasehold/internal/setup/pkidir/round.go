@@ -191,6 +191,7 @@ func (r *round) addHost(file, temporary string) error {
 	if err != nil {
 		return err
 	}
+	r.veto = cmp.Or(r.veto, dir.misplaced)
 	if r.Only == "" && r.veto == nil && r.Validate != nil {
 		_, r.veto = b.Check(r.Validate)
 	}

@@ -97,9 +97,7 @@ func (d builder) applySource(node Node, files bundle.Files) error {
 		case files[target] != nil, name == bundle.ManifestFile, name == proxyKubeconfig:
 			return fmt.Errorf("%s: this name is reserved for a generated file; rename or delete the file", file)
 		case !isRBAC && !slices.Contains(inputs, name):
-			if err := d.skipUnused(file, settings); err != nil {
-				return err
-			}
+			d.skipUnused(file, settings)
 			continue
 		}
 		data, err := d.Out.Read(file)

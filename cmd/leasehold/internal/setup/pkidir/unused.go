@@ -10,25 +10,23 @@ import (
 
 	rbacv1 "k8s.io/api/rbac/v1"
 
+	"github.com/leasehold/leasehold/cmd/internal/printable"
 	"github.com/leasehold/leasehold/cmd/internal/settings"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
 	"github.com/leasehold/leasehold/httpapi/textfile"
 )
 
-// setAside matches documentation, and a file that was renamed on purpose, such as tokens.csv.bak or team.yaml.off. Windows editors append
-// .txt by themselves, so that does not count.
-var setAside = regexp.MustCompile(`(?i)(\.md|\.(ya?ml|json|csv)[^a-z].*)$`)
+// setAside matches documentation, scripts, examples, and a file that was renamed on purpose, such as tokens.bak or team.yaml.off.
+var setAside = regexp.MustCompile(`(?i)example|sample|template|\.(md|sh|bak|old|orig)$|\.(ya?ml|json|csv)[^a-z]`)
 
-// skipUnused handles a file in configDir that none of a node's settings uses. It returns an error if the file may be a misnamed one that is
+// skipUnused handles a file in configDir that none of a node's settings uses. It sets misplaced if the file may be a misnamed one that is
 // meant to withdraw access.
-func (d builder) skipUnused(file string, current *bundle.Settings) error {
-	if !setAside.MatchString(strings.TrimSuffix(filepath.Base(file), ".txt")) {
-		if place := d.placeOf(file, current); place != "" {
-			return fmt.Errorf("no node would use %s; %s. To keep it as a copy, move it out of %s", file, place, d.source())
-		}
+func (d builder) skipUnused(file string, current *bundle.Settings) {
+	name := strings.TrimSuffix(filepath.Base(file), ".txt") // Windows editors append that by themselves
+	if place := d.placeOf(file, current); place != "" && !setAside.MatchString(name) {
+		d.misplaced = fmt.Errorf("no node would use %s; %s. To keep it as a copy, move it out of %s", printable.Line(file), place, d.source())
 	}
 	d.note("no setting uses %s, so it is not copied to the hosts", file)
-	return nil
 }
 
 // placeOf says where the nodes read what an unused file has. It returns "" if they read nothing of that kind.
@@ -52,7 +50,7 @@ func (d builder) placeOf(file string, current *bundle.Settings) string {
 	if !current.Has(key) {
 		return ""
 	}
-	return fmt.Sprintf("the nodes read %s: %s", key, current.Value(key))
+	return fmt.Sprintf("the nodes read %s: %s", key, printable.Line(current.Value(key)))
 }
 
 // hasSettings reports whether a file is YAML with a flag of leasehold serve among its keys.

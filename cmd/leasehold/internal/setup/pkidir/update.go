@@ -1,6 +1,7 @@
 package pkidir
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,13 +12,16 @@ func Bundle(d *Dir, files []string) error {
 	if err := d.requireSource(); err != nil {
 		return err
 	}
-	if len(files) > 0 {
-		return d.bundles().refresh(files)
+	var err error
+	switch {
+	case len(files) > 0:
+		err = d.bundles().refresh(files)
+	case d.git().err != nil:
+		err = d.git().err
+	default:
+		err = d.plan.deliver(updateBundle)
 	}
-	if err := d.git().err; err != nil {
-		return err
-	}
-	return d.plan.deliver(updateBundle)
+	return cmp.Or(err, d.misplaced)
 }
 
 func (d builder) refresh(files []string) error {

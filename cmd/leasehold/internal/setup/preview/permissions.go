@@ -23,8 +23,7 @@ func (r *Report) comparePolicies(current, next Config) {
 	for _, subject := range before.Subjects() {
 		known[[2]string{subject.Kind, subject.Name}] = true
 	}
-	tokens, _, _ := auth.ReadTokens(joined(next.Inputs["token-auth-file"]))
-	for _, user := range tokens {
+	for _, user := range next.Tokens() {
 		known[[2]string{rbacv1.UserKind, user.Name}] = true
 		for _, group := range user.Groups {
 			known[[2]string{rbacv1.GroupKind, group}] = true

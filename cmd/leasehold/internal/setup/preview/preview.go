@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/internal/process"
 	"github.com/leasehold/leasehold/cmd/internal/settings"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
+	"github.com/leasehold/leasehold/httpapi/auth"
 )
 
 // Report is the output of config install --dry-run -o json. The workstation and the host may run different versions, so fields are only
@@ -79,6 +80,12 @@ type Config struct {
 	Settings *bundle.Settings
 	Inputs   map[string]bundle.Files // by key, the files that it makes the node read
 	Files    bundle.Files            // those that bundles manage
+}
+
+// Tokens returns the static tokens, none if their file is invalid.
+func (c Config) Tokens() auth.Tokens {
+	tokens, _, _ := auth.ReadTokens(joined(c.Inputs["token-auth-file"]))
+	return tokens
 }
 
 // Compare adds the differences between two configurations, except revocations. A file that cannot be parsed counts as empty.
