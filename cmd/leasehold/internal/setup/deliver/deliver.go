@@ -289,7 +289,7 @@ func (d *Delivery) confirm(ctx context.Context) bool {
 	question := ""
 	for _, r := range d.reports() {
 		if losses = append(losses, r.Losses...); r.Revokes {
-			question = " Certificate revocations are installed even if you decline."
+			question = " If you answer no, only the certificate revocations are installed."
 		}
 	}
 	if d.terminal == nil || d.Yes || len(losses) == 0 {

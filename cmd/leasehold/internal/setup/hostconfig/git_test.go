@@ -208,7 +208,7 @@ func TestGitStagesNoSecretOfAnyCommand(t *testing.T) {
 	s.run("init a b c")
 	s.sh("git init --quiet; mkdir sub")
 	s.add("pki/config/tokens.csv", token)
-	s.sh("cp pki/n1/server.key pki/config/privkey.pem")
+	s.sh("cd pki/config; cp ../n1/server.key privkey.pem; cp tokens.csv tokens.csv.bak")
 	for _, command := range []string{"init --join d", "pki renew", "kubeconfig --user u --out sub/[u].yaml", "pki user --user v --out sub/v", "pki init --dir more"} {
 		s.run(command)
 	}
@@ -353,6 +353,11 @@ func TestCheckoutThatLacksARevocationIsToldOnceToPull(t *testing.T) {
 	s.commit("colleague", "revoke")
 	s.delivery(0, "--dir", "colleague")
 	assert.Regexp(t, `(?s)NOT UPDATED: n1 n2 n3: .*to keep the revocation, pull its commit`, s.delivery(1))
+
+	s.run("pki revoke --user bob --force")
+	s.commit("pki", "another")
+	s.sh("! git -C pki pull --quiet --no-rebase ../colleague")
+	assert.Contains(t, s.delivery(1), "pki/revoked.txt has a merge conflict")
 }
 
 func TestOutdatedSubmoduleUndoesNoChange(t *testing.T) {

@@ -34,6 +34,8 @@ func TestFilesThatNoNodeWouldUseAsMeantAreRejected(t *testing.T) {
 		s.refuses("config bundle", c.message)
 		s.sh("rm -r pki; cp -a saved pki")
 	}
+	s.sh("mv pki/config/tokens.csv pki/config/robots.csv")
+	s.refuses("config bundle", "rename it to pki/config/tokens.csv")
 }
 
 func TestUnusedFilesThatCannotWithdrawAccessAreOnlyNamed(t *testing.T) {
@@ -48,8 +50,9 @@ func TestUnusedFilesThatCannotWithdrawAccessAreOnlyNamed(t *testing.T) {
 		"rights/team.yaml.off": binding("app"),
 		"README.md":            binding("app"),
 		"notes.txt":            "ask the platform team",
-		"oidc.yaml":            issuers, // the nodes accept no issuer
+		"authentication.yaml":  issuers,
 	}
+	s.add("pki/config/serve.yaml", `authentication-config: ""`)
 	for name, text := range files {
 		s.add("pki/config/"+name, text)
 	}

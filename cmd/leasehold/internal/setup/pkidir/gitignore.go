@@ -15,7 +15,7 @@ import (
 const ignoreFile = ".gitignore"
 
 // dirRules match the secrets in --dir, and the files that belong to one copy of it.
-var dirRules = []string{"*.key", "*key.pem", "*.kubeconfig", tokensFile, "*.sh", buildsFile}
+var dirRules = []string{"*.key", "*key.pem", "*.kubeconfig", "*.csv*", "*.sh", buildsFile}
 
 // secretRules match the usual secrets elsewhere. Any other gets a rule of its own.
 var secretRules = []string{"*.key", "*.kubeconfig", "*" + updateBundle, "*" + renewedBundle}

@@ -240,6 +240,9 @@ func (d *Dir) readRevoked() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if bytes.Contains(data, []byte("<<<<<<< ")) {
+		return nil, fmt.Errorf("%s has a merge conflict; keep the lines of both sides, and delete the markers", d.revokedPath())
+	}
 	if _, err := revocation.Parse(data); err != nil {
 		return nil, fmt.Errorf("%s: %w", d.revokedPath(), err)
 	}

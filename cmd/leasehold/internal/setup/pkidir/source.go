@@ -19,7 +19,11 @@ import (
 // configDir is the directory, in --dir, with the settings of all nodes. A subdirectory with the ID of a node overrides them for that node.
 const configDir = "config"
 
-const tokensFile = "tokens.csv"
+// The files in configDir that nodes use without a setting.
+const (
+	tokensFile  = "tokens.csv"
+	issuersFile = "authentication.yaml"
+)
 
 const sharedHeader = `# Settings for all nodes; see leasehold-serve(1). Paths are relative to this directory.
 # After a change, run: leasehold config deliver`
@@ -138,7 +142,7 @@ func (d builder) mergeSettings(node Node, files bundle.Files, offered map[string
 	if d.cluster.NoPackage {
 		merged.Set("backup-dir", home.Resolve("backups"))
 	}
-	for _, usual := range [][2]string{{"token-auth-file", tokensFile}, {"authentication-config", "authentication.yaml"}} {
+	for _, usual := range [][2]string{{"token-auth-file", tokensFile}, {"authentication-config", issuersFile}} {
 		if offered[usual[1]] != "" {
 			merged.Set(usual[0], home.Resolve(usual[1]))
 		}
