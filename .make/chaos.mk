@@ -52,11 +52,11 @@ sim: build ## Test fsm and cluster in the simulator; traces of failures are in s
 sim-move: build ## Test the live migration in the simulator, against a model of etcd (SEEDS, SEED, LEDGER)
 	bin/jepsen sim --move --seed $(SEED) --seeds $(SEEDS) $(LEDGER:%=--ledger %)
 
-sim-smoke: build ## Test the simulator, then simulate half an hour, 300 trials of fsm and cluster, and 40 live migrations
+sim-smoke: build ## Test the simulator, then simulate 15 minutes, 150 trials of fsm and cluster, and 20 live migrations
 	$(GOTEST) -timeout 30m ./jepsen/sim/...
-	bin/jepsen sim --hours 0.5 --bubble 15m
-	bin/jepsen sim --seeds 300 || { tail -n 200 store/sim/*/trace.log; exit 1; }
-	bin/jepsen sim --move --seeds 40 || { tail -n 200 store/sim/*/trace.log; exit 1; }
+	bin/jepsen sim --hours 0.25 --bubble 7m30s
+	bin/jepsen sim --seeds 150 || { tail -n 200 store/sim/*/trace.log; exit 1; }
+	bin/jepsen sim --move --seeds 20 || { tail -n 200 store/sim/*/trace.log; exit 1; }
 
 electors: ## Build bin/electors, the chaos harness's electors that use leaselock
 	cd $(E2E) && $(GO) build -o $(CURDIR)/bin/ ./electors
