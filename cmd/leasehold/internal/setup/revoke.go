@@ -1,6 +1,8 @@
 package setup
 
 import (
+	"cmp"
+
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/ca"
@@ -30,12 +32,15 @@ certificates of a node, use "leasehold init --remove" or "leasehold init
 
   # Revoke the older certificates of a user whose clients already have a new one
   leasehold pki revoke --user scheduler --keep-newest`,
-		RunE: runE(&r.Dir, func(cmd *cobra.Command, args []string) error { return r.Run(cmd.Context(), args) }),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			err := r.Update(cmd.OutOrStdout(), cmd.ErrOrStderr(), func() error { return r.Run(cmd.Context(), args) })
+			return cmp.Or(err, r.Incomplete)
+		},
 	}
 	flags := command.Flags()
 	flags.StringArrayVar(&r.Users, "user", nil, "name of a user whose certificates to revoke")
 	flags.BoolVar(&r.KeepNewest, "keep-newest", false, "keep the newest certificate of each --user valid, and revoke only the older ones")
-	flags.BoolVar(&r.Force, "force", false, "revoke --user even if that user keeps a static token, or --dir has no record of the user's certificates, for example because another tool issued them")
+	flags.BoolVar(&r.Force, "force", false, "succeed even if a --user keeps a static token, or --dir has no record of the user's certificates, for example because another tool issued them")
 	registerAuthorities(&r.Place, flags)
 	return command
 }

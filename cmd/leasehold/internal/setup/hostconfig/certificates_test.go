@@ -114,19 +114,21 @@ func TestRevokingTheAdminAsksForTheCA(t *testing.T) {
 	s.run("pki revoke --user admin --ca-cert ca.crt --ca-key ca.key")
 }
 
-func TestRevokingAUserWhoWouldKeepAStaticTokenNeedsForce(t *testing.T) {
+func TestRevokingAUserWhoKeepsAStaticTokenFailsAfterRevokingTheCertificates(t *testing.T) {
 	s := newSite(t)
-	s.run("kubeconfig --user app")
 	s.add("pki/config/tokens.csv", token)
 	s.refuses("pki revoke --user app", "delete its line in pki/config/tokens.csv")
+
+	s.run("kubeconfig --user app")
 	s.add("pki/config/serve.yaml", "token-auth-file: robots.csv")
 	s.sh("mv pki/config/tokens.csv pki/config/robots.csv")
-	s.refuses("pki revoke --user app", "delete its line in pki/config/robots.csv")
-	s.run("pki revoke --user app --force")
+	_, err := program.Run(t, "pki", "revoke", "--user", "app")
+	require.ErrorContains(t, err, "delete its line in pki/config/robots.csv")
 	out, _ := program.Run(t, "config", "install", "--dry-run", "--root", "a", "a.bundle") // it fails because there are changes
 	assert.Contains(t, out, `revokes certificates of user "app", who KEEPS a static token`)
 	s.install(".bundle", "a")
 	assert.True(t, s.revokes("a", "app"))
+	s.run("pki revoke --user app --force")
 }
 
 func TestRevokingTheAdminOfAnotherDirectorySaysHowToReplaceItsFile(t *testing.T) {

@@ -28,6 +28,7 @@ type Revocation struct {
 	Dir
 	Users             []string
 	KeepNewest, Force bool
+	Incomplete        error // set by Run if a user keeps other access; that does not delay the revocation
 	known             []ca.Record
 	files             []ca.Record // the certificates of the targets that are files
 }
@@ -134,12 +135,13 @@ func (r *Revocation) checkNoCopyStaysValid(list *revocation.List) error {
 // revokeUser revokes by name and time, which includes certificates that were never recorded. Times have only seconds, so it adds the
 // fingerprints that the time misses.
 func (r *Revocation) revokeUser(user string) error {
-	if file := r.tokenFileOf(user); file != "" && !r.KeepNewest && !r.Force {
-		return fmt.Errorf("nothing was changed, because user %q would keep access with a static token\n"+
-			"  - to withdraw the token, delete its line in %s. The next delivery applies that\n"+
-			"  - to revoke only the user's certificates, add --force", user, file)
-	}
 	own := slices.DeleteFunc(slices.Clone(r.known), func(c ca.Record) bool { return c.Kind() != revocation.User || c.Name() != user })
+	if file := r.tokenFileOf(user); file != "" && !r.KeepNewest && !r.Force {
+		if len(own) == 0 {
+			return fmt.Errorf("nothing was changed, because user %q has no recorded certificate; to withdraw the user's static token, delete its line in %s", user, file)
+		}
+		r.Incomplete = errors.Join(r.Incomplete, fmt.Errorf("user %q keeps access with a static token; delete its line in %s before you deliver the revocation", user, file))
+	}
 	if len(own) == 0 && (!r.Force || r.KeepNewest) {
 		return fmt.Errorf("user %q has no recorded certificate, so nothing was changed\n"+
 			"check the name with `leasehold pki list`. If the certificate was issued by another tool, or by Leasehold v0.4.0 or earlier, add --force (without --keep-newest)", user)
