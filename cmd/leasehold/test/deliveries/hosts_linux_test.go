@@ -28,6 +28,7 @@ func (s *sequence) hostFails(c *cluster) bool {
 		return true
 	}
 	s.note("%s crashes", h.address)
+	h.peers = c.members()
 	for _, n := range c.nodes {
 		if pid := n.pid(); n.host == h && pid != 0 {
 			h.crashed = append(h.crashed, n)
@@ -49,14 +50,17 @@ func (s *sequence) reactToCrash(c *cluster, h *host) {
 	s.deliver(c)
 }
 
-// hostsReturn also starts the nodes that were removed meanwhile, as a host's boot would.
+// hostsReturn also starts the nodes that were removed meanwhile, as a host's boot would. If all members that such a node knows have
+// left too, it cannot learn of its removal and would keep its ports, so the operator stops it.
 func (s *sequence) hostsReturn(c *cluster) bool {
 	down := c.downHosts()
 	for _, h := range down {
 		s.note("%s is back", h.address)
 		require.NoError(s.t, os.Remove(downMarker(h.home())))
-		for _, n := range h.crashed {
-			s.start(n)
+		if slices.ContainsFunc(h.peers, func(n *node) bool { return n.member }) {
+			for _, n := range h.crashed {
+				s.start(n)
+			}
 		}
 		h.unreachable, h.crashed = false, nil
 		s.awaitStableMembers(c)

@@ -27,6 +27,7 @@ type host struct {
 	api         string  // ADDRESS:PORT. The hosts share a network stack, so each has its own ports
 	unreachable bool    // ssh fails
 	crashed     []*node // were running when the host went down, and start when it returns
+	peers       []*node // the members at that time
 }
 
 type node struct {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,7 +32,7 @@ func (i *installer) problems(ctx context.Context) (warnings string, all []error)
 	if err != nil && i.host.Installed != nil && i.host.Installed.Overridden == i.next.Overridden { // the unit may have a setting that the check lacks
 		warnings, err = warnings+"\nwarning: ignoring this error, because an earlier --force already overrode it: "+strings.ReplaceAll(err.Error(), "\n", " "), nil
 	}
-	all = []error{i.invalid, i.guardIdentity(), err}
+	all = []error{i.invalid, i.guardIdentity(), i.guardDisplaced(), err}
 	if i.host.Node == i.next.Node {
 		all = append(all, i.guardAge(), i.guardUnversioned(), i.guardEdits(), i.revoked.guard(i.next.Git != nil), i.guardMembers(ctx), i.guardData())
 	}
@@ -60,6 +61,23 @@ func (i *installer) guardIdentity() error {
 			"or from a copy of the pki directory that predates a CA rotation. Create the bundle from an up-to-date copy or, if the host is to join a new cluster, wipe it")
 	}
 	return errors.New("the bundle has a different peer CA than this node, so it may be for another cluster; if this host has missed a CA rotation, " + override)
+}
+
+// guardDisplaced returns an error if a new node without the package would displace another cluster's node. The delivery stops the
+// retired node by the name of its directory, and IDs repeat between clusters.
+func (i *installer) guardDisplaced() error {
+	if i.removed == "" || i.home.Packaged() || i.hasData(i.settings) {
+		return nil
+	}
+	former := bundle.HomeOf(i.removed, false)
+	peer, err := os.ReadFile(i.path(former.Name("peer.crt")))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil && !bundle.Trusts(i.next.Content[i.home.Name("peer-ca.crt")], peer) {
+		return fmt.Errorf("%s on this host has a different peer CA, so it may belong to another cluster; use another host, or stop that node and delete its directory", former)
+	}
+	return err
 }
 
 // replacesHostsNode reports whether the host's node is retired, and the delivery sets its data aside before the installation.

@@ -161,6 +161,22 @@ func TestEditOnAHostIsNeverDiscardedSilently(t *testing.T) {
 	s.refuses("config install --root b b-renewed.tar", "server.crt")
 }
 
+func TestNewNodeWithoutThePackageDisplacesNoNodeOfAnotherCluster(t *testing.T) {
+	t.Chdir(t.TempDir())
+	s := site{t}
+	s.run("init --no-package a")
+	s.sh("mv a.tar other.tar; rm -r pki admin.kubeconfig")
+	s.run("init --no-package a b")
+	s.sh("mv a.tar own.tar")
+	s.run("init --join a --replace n1")
+
+	s.run("config install other.tar")
+	s.refuses("config install --removed n1 a.tar", "leasehold-n1 on this host has a different peer CA")
+	s.sh("rm -r leasehold-n1")
+	s.run("config install own.tar")
+	s.run("config install --removed n1 a.tar")
+}
+
 func TestWrongBundleIsRejected(t *testing.T) {
 	skip.Slow(t)
 	s := newSite(t)
