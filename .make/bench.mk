@@ -15,5 +15,5 @@ compare: ## Benchmark Leasehold against kube-apiserver and etcd (ROUNDS, SECONDS
 gain: ## Measure etcd's load and the effect of an etcd stall, before and after migrating the Leases (NODES)
 	cd $(KUBE) && LEASEHOLD_KUBETEST_NODES=$(NODES) $(GOTEST) -count=1 -v -timeout 30m -run '^TestGain$$' .
 
-lock-table: ## Measure the time without a leader, and the fairness, of Lead, lock, controller-runtime, client-go and etcd (PARTS: Elections|Commands|Turns)
+lock-table: ## Measure the time without a leader, and the fairness, of Lead, lock, controller-runtime, client-go and etcd (PARTS: Elections|Commands|Turns|Queues)
 	cd $(KUBE) && LEASEHOLD_KUBETEST_LOCK_TABLE=1 $(GOTEST) -count=1 -v -timeout 60m -run '^TestLockTable$$/^($(PARTS))$$' .

@@ -105,7 +105,9 @@ func (s *server) deleteOne(ctx context.Context, q *request, key fsm.Key, options
 		if current == nil {
 			return decide.Next{}, q.kind.NotFound(key.Name)
 		}
-		return q.kind.Delete(current, options, s.changeAuthor(q, ""))
+		by := s.changeAuthor(q, "")
+		by.Controller = by.Origin == decide.ThroughKubernetes // this is how Kubernetes empties a namespace
+		return q.kind.Delete(current, options, by)
 	})
 	if errors.Is(err, context.Canceled) || apierrors.IsNotFound(err) {
 		return nil // either the object is already gone, or another worker has failed and returns its own error

@@ -46,6 +46,22 @@ func (f *Flags) Load() (*kubeconfig.Config, error) {
 	return config, err
 }
 
+// InPod reports whether to use the Pod's service account after Load has returned err. That is so without any kubeconfig, as in kubectl, but
+// not if the user named one: it is another cluster's.
+func (f *Flags) InPod(err error) bool {
+	return errors.Is(err, kubeconfig.ErrNone) && f.Context == "" && os.Getenv(clientcmd.RecommendedConfigPathEnvVar) == "" &&
+		os.Getenv("KUBERNETES_SERVICE_HOST") != ""
+}
+
+// ServiceAccount returns the only context of a command in a Pod.
+func ServiceAccount() ([]kubeconfig.Context, error) {
+	pod, err := kubeconfig.InCluster()
+	if err != nil {
+		return nil, fmt.Errorf("no kubeconfig found, and the pod's service account cannot be used: %w", err)
+	}
+	return []kubeconfig.Context{pod}, nil
+}
+
 // Warn prints a problem with a local file that the command can do without. err may be nil.
 func (f *Flags) Warn(err error) {
 	if err != nil && f.command != nil {

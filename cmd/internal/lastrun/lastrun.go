@@ -1,4 +1,4 @@
-// Package lastrun defines the annotations in which leasehold lock records its runs, and which leasehold leases shows.
+// Package lastrun defines the annotations in which leasehold lock and leaselock.Lead record their runs, and which leasehold leases shows.
 package lastrun
 
 import (
@@ -24,6 +24,7 @@ type Run struct {
 	Terminated bool             `json:"terminated,omitempty"` // the command left processes behind that had to be terminated
 	Stopped    bool             `json:"stopped,omitempty"`    // it ended because a stop was requested
 	Waited     int64            `json:"waited,omitempty"`     // for how many terms of other holders
+	WaitedMs   int64            `json:"waitedMs,omitempty"`   // from the start of the wait until Started, by a clock that cannot be set
 }
 
 // Failed reports whether the run failed. A requested stop is neither a failure nor a success, whatever its exit status.

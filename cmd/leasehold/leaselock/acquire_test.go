@@ -51,7 +51,7 @@ func TestAStandbyWaitsAsLongAsAHolderMayStillWork(t *testing.T) {
 		"a holder that stops in time":        {[]version{{holder: "a", mark: "a", seconds: 40}}, 40 * s},
 		"a holder of another kind":           {[]version{{holder: "x", seconds: 20}}, 30 * s},
 		"one that has kept a former mark":    {[]version{{holder: "x", mark: "a", seconds: 20}}, 30 * s},
-		"one without a duration":             {[]version{{holder: "x"}}, 22500 * time.Millisecond},
+		"one without a duration, cleared":    {[]version{{holder: "x"}, renewing(version{holder: "x"}, 100), {}}, 0},
 		"a release":                          {[]version{leader, {seconds: 10}}, 0},
 		"cleared by another client":          {[]version{{holder: "a", mark: "a", seconds: 60}, cleared}, 60 * s},
 		"cleared before the standby started": {[]version{cleared}, 25 * s},

@@ -15,13 +15,12 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 	"k8s.io/utils/lru"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/leaselock/internal/election"
+	"github.com/leasehold/leasehold/cmd/leasehold/leaselock/internal/lastrun"
 )
 
 const (
-	// markKey is the annotation that names a holder whose work stops before its duration ends. Its release removes it. leasehold lock
-	// reads and writes it too.
-	markKey = "leasehold/stops-in-time"
-
 	// retryPause is what the pause grows by with each failure.
 	retryPause     = 100 * time.Millisecond
 	releaseTimeout = 5 * time.Second
@@ -41,20 +40,19 @@ type candidate struct {
 	leaders        *notifier
 	stop           context.CancelFunc // cancels background
 
-	lease    *coordinationv1.Lease // the version that the next write replaces; nil if it must be read
-	acquired *metav1.MicroTime
-	waited   int64 // see run.Waited
-	wrote    bool  // an acquisition may have taken effect
+	rules election.Waiter
+	lease *coordinationv1.Lease // the version that the next write replaces; nil if it must be read
+	wrote bool                  // an acquisition may have taken effect
 
 	failures               int // in a row
 	failingSince, loggedAt time.Time
 
 	mu   sync.Mutex // guards sent, which supervise reads during keep
-	sent time.Time  // when the last acknowledged write was sent
+	sent time.Time  // when the last acknowledged write was sent, by now
 }
 
-func newCandidate(ctx context.Context, config *rest.Config, election Election) (*candidate, error) {
-	if err := election.validate(); err != nil {
+func newCandidate(ctx context.Context, config *rest.Config, settings Election) (*candidate, error) {
+	if err := settings.validate(); err != nil {
 		return nil, err
 	}
 	var random [8]byte
@@ -62,13 +60,13 @@ func newCandidate(ctx context.Context, config *rest.Config, election Election) (
 		return nil, err
 	}
 	host, _ := os.Hostname() // only for display
-	prefix := election.IdentityPrefix
+	prefix := settings.IdentityPrefix
 	if prefix == "" {
 		prefix = host
 	}
-	c := &candidate{timings: timingsFor(election.Duration), host: host, identity: fmt.Sprintf("%s_%x", prefix, random)}
+	c := &candidate{timings: timingsFor(settings.Duration), host: host, identity: fmt.Sprintf("%s_%x", prefix, random)}
 	var err error
-	if c.leaseClient, err = newLeaseClient(config, election.Namespace, election.Name, c.requestTimeout); err != nil {
+	if c.leaseClient, err = newLeaseClient(config, settings.Namespace, settings.Name, election.RequestTimeout(c.duration)); err != nil {
 		return nil, err
 	}
 	c.logger = klog.FromContext(ctx).WithValues("lock", c.key)
@@ -79,55 +77,55 @@ func newCandidate(ctx context.Context, config *rest.Config, election Election) (
 // keep renews the Lease until ctx ends, or until the Lease is another's or gone.
 func (c *candidate) keep(ctx context.Context) {
 	c.logger.Info("Successfully acquired lease", "identity", c.identity)
-	for due := c.sent.Add(c.renewPeriod); ; {
-		if event := c.next(ctx, due); event != nil && holder(event) == c.identity {
+	for due := time.Now().Add(c.untilRenewal()); ; {
+		if event := c.next(ctx, due); event != nil && election.Holder(event) == c.identity {
 			continue
 		}
 		tried := time.Now()
-		err := c.change(ctx, func(next *coordinationv1.Lease) bool {
-			held := holder(next) == c.identity
-			c.stamp(next)
-			return held
+		err := c.change(ctx, election.ReadTimeout(c.duration, c.left()), func(next *coordinationv1.Lease) bool {
+			return election.Renew(next, c.identity, c.duration, time.Now())
 		})
 		switch {
 		case ctx.Err() != nil, errors.Is(err, errTaken):
 			return
 		case err != nil:
-			due = time.Now().Add(c.failed(err, tried, c.renewPeriod/4))
+			due = time.Now().Add(election.RetryPause(c.failed(err, tried, c.renewPeriod/4), askedPause(err), c.left()))
 		default:
-			c.failures, due = 0, c.sent.Add(c.renewPeriod)
+			c.failures, due = 0, time.Now().Add(c.untilRenewal())
 		}
 	}
 }
 
-// deadline returns when the work must be canceled, unless a renewal succeeds first.
-func (c *candidate) deadline() time.Time {
+func (c *candidate) untilRenewal() time.Duration { return c.sent.Add(c.renewPeriod).Sub(now()) }
+
+// left returns the time until the work must be canceled, unless a renewal succeeds first.
+func (c *candidate) left() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.sent.Add(c.cancelAfter)
+	return c.sent.Add(c.cancelAfter).Sub(now())
 }
 
-func (c *candidate) leads() bool { return time.Now().Before(c.deadline()) }
+func (c *candidate) leads() bool { return c.left() > 0 }
 
 // release frees the Lease, and never clears another holder. The work must have returned. If somebody else has cleared the holder, it tells
 // the standbys that they need not wait. result may be nil.
-func (c *candidate) release(result *run, deadline time.Time) {
+func (c *candidate) release(result *lastrun.Run, deadline time.Time) {
 	if !c.wrote {
 		return
 	}
 	free := func(next *coordinationv1.Lease) bool {
-		ours := holder(next) == c.identity || holder(next) == "" && next.Annotations[markKey] == c.identity
-		now := metav1.NowMicro()
-		next.Spec.HolderIdentity, next.Spec.RenewTime = nil, &now
-		delete(next.Annotations, markKey)
-		result.record(next)
-		return ours
+		if result != nil {
+			metav1.SetMetaDataAnnotation(&next.ObjectMeta, lastrun.Annotation, result.Encode())
+		}
+		return election.Release(next, c.identity, time.Now())
 	}
-	ctx, cancel := context.WithTimeout(c.background, shorter(releaseTimeout, time.Until(deadline)))
+	ctx, cancel := context.WithDeadline(c.background, deadline)
+	defer cancel()
+	retrying, cancel := context.WithTimeout(ctx, releaseTimeout) // an attempt on a slow server may take longer
 	defer cancel()
 	taken := false
-	err := persist(ctx, func() error {
-		err := c.change(ctx, free)
+	err := persist(retrying, func() error {
+		err := c.change(ctx, c.timeout, free)
 		if taken = errors.Is(err, errTaken); taken {
 			return nil
 		}
@@ -145,10 +143,10 @@ func (c *candidate) release(result *run, deadline time.Time) {
 
 // change writes an edited copy of the Lease. If the Lease has changed, it reads it and tries once more. If edit returns false, the
 // version is not this candidate's to change, and the result is errTaken.
-func (c *candidate) change(ctx context.Context, edit func(next *coordinationv1.Lease) bool) error {
+func (c *candidate) change(ctx context.Context, readTimeout time.Duration, edit func(next *coordinationv1.Lease) bool) error {
 	for again := true; ; again = false {
 		if c.lease == nil {
-			current, err := c.read(ctx)
+			current, err := c.read(ctx, readTimeout)
 			if err != nil {
 				return err
 			}
@@ -169,7 +167,7 @@ func (c *candidate) write(ctx context.Context, next *coordinationv1.Lease) (err 
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	sent := time.Now()
+	sent := now()
 	if c.lease, err = c.put(ctx, next); err == nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -178,17 +176,9 @@ func (c *candidate) write(ctx context.Context, next *coordinationv1.Lease) (err 
 	return err
 }
 
-// stamp makes next a renewal by this candidate. client-go sees a renewal only by a new renewTime.
-func (c *candidate) stamp(next *coordinationv1.Lease) {
-	identity, now, seconds := c.identity, metav1.NowMicro(), int32(c.duration/time.Second)
-	next.Spec.HolderIdentity, next.Spec.RenewTime, next.Spec.LeaseDurationSeconds = &identity, &now, &seconds
-	metav1.SetMetaDataAnnotation(&next.ObjectMeta, markKey, identity)
-}
-
-// isOwn reports whether no work runs under an identity because it is this waiting candidate's, or that of a finished call.
-func (c *candidate) isOwn(identity string) bool {
+func isFinished(identity string) bool {
 	_, done := finished.Get(identity)
-	return done || identity == c.identity
+	return done
 }
 
 // failed counts and logs the failure of an attempt that began at tried, and returns the pause before the next: up to longest, plus jitter.
@@ -211,24 +201,18 @@ func (c *candidate) failed(err error, tried time.Time, longest time.Duration) ti
 	return wait.Jitter(shorter(pause, longest), 0.5)
 }
 
-// persist calls try until it succeeds or ctx ends, and returns its last error.
+// persist calls try until it succeeds or the deadline of ctx has passed, and returns its last error.
 func persist(ctx context.Context, try func() error) error {
 	for pause := retryPause; ; pause = shorter(2*pause, time.Second) {
 		err := try()
 		if err == nil {
 			return nil
 		}
+		deadline, _ := ctx.Deadline()
 		select {
 		case <-ctx.Done():
 			return err
-		case <-time.After(pause):
+		case <-time.After(election.RetryPause(pause, askedPause(err), time.Until(deadline))):
 		}
 	}
-}
-
-func holder(lease *coordinationv1.Lease) string {
-	if lease.Spec.HolderIdentity == nil {
-		return ""
-	}
-	return *lease.Spec.HolderIdentity
 }

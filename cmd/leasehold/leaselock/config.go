@@ -43,7 +43,10 @@ var refused = regexp.MustCompile(`^http2: Transport: cannot retry err \[` +
 //     Watches on an unresponsive connection are closed and can be resumed. The round-trip time to the nodes must be below 1 s.
 //   - A write is retried only if it is known to have had no effect. If its outcome is unknown, the error is returned to the caller.
 //   - While clients are active, the kubeconfig and the files that it references are reloaded within seconds of a change. The previous
-//     configuration stays in use, and an error is logged, if the new one does not work, shares no CA with it, or shares no node with it.
+//     configuration stays in use, and an error is logged, if the new one does not work, lacks a permission for Leases that is in use, shares
+//     no CA with it, or shares no node with it.
+//   - A write by client-go's elector fails if it succeeds so late that a leader with the default timings could outlive its Lease: after
+//     1.5 to 2.5 s with a LeaseDuration of 15 s. With 25 s, no write fails for that reason.
 //
 // All clients created from the returned config share one connection. You may set fields such as Timeout, QPS and WrapTransport. Do not
 // change Transport, Host, Dial, Proxy, or the TLS and authentication fields, because Transport contains the servers and credentials.
@@ -73,6 +76,7 @@ func loadConfig(kubeconfig string, d *dialer) (*rest.Config, error) {
 type failover struct {
 	path, host string
 	dialer     *dialer
+	uses       uses
 
 	mu        sync.Mutex // guards the fields below
 	cluster   *cluster
@@ -103,6 +107,25 @@ func (f *failover) RoundTrip(request *http.Request) (*http.Response, error) {
 	if request.URL.Host != f.host {
 		return nil, fmt.Errorf("request host %q does not match the server in kubeconfig %q: do not change the Host of the rest.Config", request.URL.Host, f.path)
 	}
+	if !isForLeases(request.URL.Path) {
+		return f.sendToAny(request, body)
+	}
+	byClientGo := sentByClientGo()
+	f.uses.note(request, byClientGo || request.Context().Value(leadKey{}) != nil)
+	if byClientGo {
+		if deadline, limited := renewalDeadline(body); limited {
+			response, err := f.sendToAny(request, body)
+			if err != nil {
+				return nil, err
+			}
+			return inTime(response, deadline)
+		}
+	}
+	return f.sendToAny(request, body)
+}
+
+// sendToAny repeats a request on another connection while it has had no effect.
+func (f *failover) sendToAny(request *http.Request, body []byte) (*http.Response, error) {
 	for attempt := 1; ; attempt++ {
 		c, err := f.connection(request.Context())
 		if err != nil {
@@ -290,6 +313,10 @@ func (f *failover) readChange(current *cluster) (*cluster, *connection, error) {
 	if c.status == http.StatusUnauthorized {
 		c.retire()
 		return nil, nil, fmt.Errorf("server %s rejected the new credentials", c.server.url.Host)
+	}
+	if err := f.uses.check(f.dialer, current, c); err != nil {
+		c.retire()
+		return nil, nil, err
 	}
 	return next, c, nil
 }

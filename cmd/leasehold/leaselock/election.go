@@ -29,8 +29,8 @@ type Election struct {
 	Duration time.Duration
 
 	// Wait limits how long Lead waits for a live holder; it does not limit the work. Zero means no limit, and time.Nanosecond means try only once.
-	// After Wait, Lead returns [ErrBusy] as soon as it has seen the holder renew the Lease. If the holder does not renew, Lead keeps waiting and
-	// takes over when the Lease expires. If Wait has elapsed and requests have been failing for 5 s, Lead returns the last request's error.
+	// After Wait, Lead returns [ErrBusy] as soon as it has seen the holder renew or release the Lease. If the holder does neither, Lead keeps waiting
+	// and takes over when the Lease expires. If Wait has elapsed and requests have been failing for 5 s, Lead returns the last request's error.
 	Wait time.Duration
 
 	// IdentityPrefix replaces the host name in the holder identity, for example with this replica's address. Lead appends an underscore and
@@ -79,7 +79,7 @@ func (e Election) validate() error {
 
 // timings are those of docs/develop/timings.md.
 type timings struct {
-	duration, renewPeriod, requestTimeout time.Duration
+	duration, renewPeriod time.Duration
 	// cancelAfter counts from the sending of the last acknowledged write. After it and stopTimeout, a fifth of the duration is left for
 	// the process to exit.
 	cancelAfter, stopTimeout time.Duration
@@ -90,11 +90,10 @@ func timingsFor(duration time.Duration) timings {
 		duration = defaultDuration
 	}
 	return timings{
-		duration:       duration,
-		renewPeriod:    shorter(duration/10, 2*time.Second),
-		requestTimeout: shorter(duration*3/10, 5*time.Second), // above the 2.5 s after which Leasehold responds with 504
-		cancelAfter:    duration * 3 / 5,
-		stopTimeout:    duration / 5,
+		duration:    duration,
+		renewPeriod: shorter(duration/10, 2*time.Second),
+		cancelAfter: duration * 3 / 5,
+		stopTimeout: duration / 5,
 	}
 }
 

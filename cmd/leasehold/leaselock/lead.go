@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"k8s.io/client-go/rest"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/leaselock/internal/lastrun"
 )
 
 // ErrLost is returned by [Lead] when the Lease was lost and the work function is not running. Test for it with errors.Is.
@@ -17,7 +19,7 @@ var ErrLost = errors.New("lost the Lease")
 // The process must exit, because another replica may become the leader. The error does not match [ErrLost].
 var ErrStillRunning = errors.New("the work is still running, so the process must exit")
 
-// ErrBusy is returned by [Lead] when Election.Wait has elapsed and another holder is still renewing the Lease. Test for it with errors.Is.
+// ErrBusy is returned by [Lead] when Election.Wait has elapsed and a live holder still had the Lease. Test for it with errors.Is.
 var ErrBusy = errors.New("the Lease is still held")
 
 // Term describes one period of leadership.
@@ -46,9 +48,10 @@ type Term struct {
 // and the process must exit. Lead also returns ErrLost if the Lease is lost before work is called.
 //
 // On release, Lead records the result of work in the Lease. If work failed, a call of Lead that starts within 5 s lets the replicas that were already
-// waiting acquire the Lease first. Waiting replicas pause briefly to take turns in roughly their arrival order, unless work was stopped by canceling ctx.
+// waiting acquire the Lease first. Waiting replicas pause briefly to take turns in the order of their arrival, unless work was stopped by canceling ctx.
 //
-// Two leaders can still overlap if a process is paused, or if someone deletes or overwrites the Lease. Only fencing with Term.Token protects against that.
+// Two leaders can still overlap if a process or virtual machine is paused, or if someone deletes the Lease, which Leasehold allows only by force.
+// Only fencing with Term.Token protects against that.
 func Lead(ctx context.Context, config *rest.Config, election Election, work func(context.Context, Term) error) error {
 	if config == nil || work == nil {
 		return errors.New("leaselock.Lead: config and work must not be nil")
@@ -79,7 +82,7 @@ func Lead(ctx context.Context, config *rest.Config, election Election, work func
 // outcome is how a call of Lead ends.
 type outcome struct {
 	err       error
-	result    *run // to record; may be nil
+	result    *lastrun.Run // to record; may be nil
 	releaseBy time.Time
 	running   bool // the work has not returned
 }
@@ -122,7 +125,7 @@ func (c *candidate) supervise(ctx context.Context, work func(context.Context, Te
 	if !c.leads() {
 		reason = fmt.Errorf("no renewal succeeded for %v", c.cancelAfter)
 	}
-	end.err, end.releaseBy = fmt.Errorf("%w %s: %v", ErrLost, c.key, reason), c.deadline().Add(c.stopTimeout)
+	end.err, end.releaseBy = fmt.Errorf("%w %s: %v", ErrLost, c.key, reason), time.Now().Add(c.left()+c.stopTimeout)
 	endTerm(end.err)
 	stopWork(end.err)
 	c.leaders.notify("")
@@ -149,7 +152,7 @@ func (c *candidate) awaitReturn(returned chan error, taken <-chan struct{}) bool
 			return c.leads()
 		case <-taken:
 			return false
-		case <-time.After(time.Until(c.deadline())):
+		case <-time.After(shorter(c.left(), resumeCheck)):
 		}
 	}
 	return false

@@ -500,3 +500,36 @@ func TestAFullStoreDoesNotStopTheElection(t *testing.T) {
 		assert.Empty(t, w.holders()[1])
 	})
 }
+
+func TestAnAcquisitionInFlightIsAwaitedAndReleasedAfterACancellation(t *testing.T) {
+	simulate(t, func(w *world) {
+		a := w.replica("a", defaults)
+		a.set(fault{request: 2 * time.Second, onlyWrites: true})
+		config := a.config()
+		config.Transport = roundTripper(func(r *http.Request) (*http.Response, error) {
+			if r.Method == http.MethodPost { // a request that was sent arrives, even if its sender has given up
+				r = r.WithContext(context.Background())
+			}
+			return a.to.RoundTrip(r)
+		})
+		ctx, cancel := context.WithCancel(w.t.Context())
+		time.AfterFunc(time.Second, cancel)
+		assert.ErrorIs(t, leaselock.Lead(ctx, config, election, forbiddenWork(t)), context.Canceled)
+		w.after(5 * time.Second)
+		require.NotNil(t, w.to.lease)
+		assert.Empty(t, w.holders()[1])
+	})
+}
+
+func TestALeaderThatResumesWithoutANetworkStopsAtOnce(t *testing.T) {
+	simulate(t, func(w *world) {
+		a := w.replica("a", defaults).lead(0)
+		w.after(time.Second)
+		leaselock.Resume(t, 5*time.Second)
+		require.Equal(t, []string{"a"}, w.after(time.Minute), "a short suspend does no harm")
+		a.set(silent)
+		leaselock.Resume(t, time.Minute)
+		assert.Empty(t, w.after(300*time.Millisecond))
+		assert.ErrorIs(t, a.result(), leaselock.ErrLost)
+	})
+}

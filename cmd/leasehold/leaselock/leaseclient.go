@@ -16,6 +16,9 @@ import (
 	coordination "k8s.io/client-go/kubernetes/typed/coordination/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
+
+	"github.com/leasehold/leasehold/cmd/leasehold/leaselock/internal/election"
+	"github.com/leasehold/leasehold/cmd/leasehold/leaselock/internal/lastrun"
 )
 
 const (
@@ -50,6 +53,7 @@ type leaseClient struct {
 func newLeaseClient(config *rest.Config, namespace, name string, timeout time.Duration) (*leaseClient, error) {
 	unlimited := *config
 	unlimited.Timeout, unlimited.RateLimiter, unlimited.QPS = 0, nil, -1
+	unlimited.Wrap(func(next http.RoundTripper) http.RoundTripper { return retryAfterTransport{next} })
 	client, err := coordination.NewForConfig(&unlimited)
 	if err != nil {
 		return nil, err
@@ -57,8 +61,8 @@ func newLeaseClient(config *rest.Config, namespace, name string, timeout time.Du
 	return &leaseClient{leases: client.Leases(namespace), namespace: namespace, name: name, key: namespace + "/" + name, timeout: timeout}, nil
 }
 
-func (l *leaseClient) read(ctx context.Context) (*coordinationv1.Lease, error) {
-	lease, err := l.request(ctx, func(ctx context.Context) (*coordinationv1.Lease, error) {
+func (l *leaseClient) read(ctx context.Context, timeout time.Duration) (*coordinationv1.Lease, error) {
+	lease, err := l.request(ctx, timeout, func(ctx context.Context) (*coordinationv1.Lease, error) {
 		return l.leases.Get(ctx, l.name, metav1.GetOptions{})
 	})
 	if isMissing(err) {
@@ -68,11 +72,11 @@ func (l *leaseClient) read(ctx context.Context) (*coordinationv1.Lease, error) {
 }
 
 // put creates or updates. After any error but errChanged, it may still take effect. If the store is too full for the annotations, put
-// drops them, because the election matters more. Without markKey, standbys wait longer.
+// drops them, because the election matters more. Without the mark, standbys wait longer.
 func (l *leaseClient) put(ctx context.Context, next *coordinationv1.Lease) (*coordinationv1.Lease, error) {
 	exists := next.ResourceVersion != ""
 	next.ManagedFields = nil // the server keeps them
-	lease, err := l.request(ctx, func(ctx context.Context) (*coordinationv1.Lease, error) {
+	lease, err := l.request(ctx, l.timeout, func(ctx context.Context) (*coordinationv1.Lease, error) {
 		if exists { // the UID in next keeps an update from creating a Lease that was deleted
 			return l.leases.Update(ctx, next, metav1.UpdateOptions{})
 		}
@@ -84,7 +88,7 @@ func (l *leaseClient) put(ctx context.Context, next *coordinationv1.Lease) (*coo
 	case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err), exists && isMissing(err):
 		return nil, errChanged
 	}
-	for _, key := range []string{lastRunKey, markKey} {
+	for _, key := range []string{lastrun.Annotation, election.MarkKey} {
 		if _, present := next.Annotations[key]; present && exists && isFull(err) {
 			delete(next.Annotations, key)
 			return l.put(ctx, next)
@@ -94,14 +98,17 @@ func (l *leaseClient) put(ctx context.Context, next *coordinationv1.Lease) (*coo
 }
 
 // request returns when ctx ends or the timeout has passed, even while a credential plugin runs, which client-go waits for.
-func (l *leaseClient) request(ctx context.Context, send func(context.Context) (*coordinationv1.Lease, error)) (*coordinationv1.Lease, error) {
-	ctx, cancel := context.WithTimeout(ctx, l.timeout)
+func (l *leaseClient) request(ctx context.Context, timeout time.Duration, send func(context.Context) (*coordinationv1.Lease, error)) (*coordinationv1.Lease, error) {
+	asked := new(time.Duration)
+	ctx, cancel := context.WithTimeout(context.WithValue(ctx, leadKey{}, asked), timeout)
 	defer cancel()
 	var lease *coordinationv1.Lease
 	done := make(chan error, 1)
 	go func() {
 		var err error
-		lease, err = send(ctx)
+		if lease, err = send(ctx); err != nil && *asked > 0 {
+			err = retryAfterError{err, *asked}
+		}
 		done <- err
 	}()
 	var err error

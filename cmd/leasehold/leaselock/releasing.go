@@ -17,7 +17,7 @@ import (
 // wait for it to expire. Set it as the manager's LeaderElectionResourceLockInterface, and start the manager with [ReleasingLock.Run].
 type ReleasingLock struct {
 	lock      resourcelock.Interface
-	deadlines chan time.Time // by when the work must have stopped, after the latest successful write
+	deadlines chan time.Time // by when the work must have stopped, after the latest successful write; compare with now
 
 	mu     sync.Mutex // guards the fields below
 	wrote  bool       // a write was attempted
@@ -70,8 +70,8 @@ func (l *ReleasingLock) Run(ctx context.Context, start func(context.Context) err
 
 // await returns the error of start, unless a deadline passes first.
 func (l *ReleasingLock) await(returned <-chan error) error {
-	for deadline := time.Now().Add(forever); ; {
-		timer := time.NewTimer(time.Until(deadline))
+	for deadline := now().Add(forever); ; {
+		timer := time.NewTimer(shorter(deadline.Sub(now()), resumeCheck))
 		select {
 		case err := <-returned:
 			timer.Stop()
@@ -79,7 +79,9 @@ func (l *ReleasingLock) await(returned <-chan error) error {
 		case deadline = <-l.deadlines:
 			timer.Stop()
 		case <-timer.C:
-			return l.stillRunning()
+			if !now().Before(deadline) && len(l.deadlines) == 0 {
+				return l.stillRunning()
+			}
 		}
 	}
 }
@@ -159,7 +161,7 @@ func (l *ReleasingLock) write(ctx context.Context, record resourcelock.LeaderEle
 	}
 	l.mu.Lock()
 	if l.wrote = true; record.RenewTime.Unix() != l.second {
-		l.second, l.sent = record.RenewTime.Unix(), time.Now()
+		l.second, l.sent = record.RenewTime.Unix(), now()
 	}
 	l.mu.Unlock()
 	if err := send(ctx, record); err != nil {

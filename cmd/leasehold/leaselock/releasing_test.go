@@ -176,3 +176,24 @@ func TestReleasingRejectsADurationBelowThreeSeconds(t *testing.T) {
 		assert.Equal(t, "a", w.holders()[0])
 	})
 }
+
+func TestAManagerThatResumesWithoutANetworkExitsAtOnce(t *testing.T) {
+	simulate(t, func(w *world) {
+		var lock *leaselock.ReleasingLock
+		a := w.replica("a", defaults).run(func(from, _ resourcelock.Interface) resourcelock.Interface {
+			lock = leaselock.Releasing(from)
+			return lock
+		})
+		resumed := time.Now().Add(time.Minute)
+		time.AfterFunc(time.Minute, func() {
+			a.set(silent)
+			leaselock.Resume(t, time.Minute)
+		})
+		err := lock.Run(w.t.Context(), func(context.Context) error {
+			<-w.t.Context().Done()
+			return nil
+		})
+		assert.ErrorIs(t, err, leaselock.ErrStillRunning)
+		assert.WithinDuration(t, resumed, time.Now(), 300*time.Millisecond, "in simulated time")
+	})
+}

@@ -179,6 +179,7 @@ func TestReleaseAfterAFailedRenewalOverlapsWithAnyTimings(t *testing.T) {
 
 func TestLeadUsesTheAdvisedTimingsByDefault(t *testing.T) {
 	want := advised(t)[0]
+	want.timeout = want.lease * 3 / 10
 	for _, delay := range []time.Duration{want.timeout - 100*time.Millisecond, want.timeout + 100*time.Millisecond} {
 		simulate(t, func(w *world) {
 			a := w.replica("a", timings{timeout: time.Hour}).lead(0) // so that only Lead limits a request

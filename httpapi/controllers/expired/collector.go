@@ -130,7 +130,7 @@ func (c *Collector) ranOut(version *fsm.Object) (*coordinationv1.Lease, Rule) {
 	if !ok || lease.Spec.RenewTime == nil || lease.Spec.LeaseDurationSeconds == nil || lease.DeletionTimestamp != nil {
 		return nil, Rule{}
 	}
-	if leaserules.MonitoringOf(lease.Labels) != leaserules.Unmonitored {
+	if leaserules.MonitoringOf(lease.Labels) != leaserules.Unmonitored || lease.Annotations[leaserules.OnceAnnotation] != "" {
 		return nil, Rule{}
 	}
 	end, _ := leaserules.End(&lease.Spec) // it has a time and a duration

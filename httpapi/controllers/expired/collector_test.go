@@ -28,6 +28,7 @@ type machine struct {
 	*controllertest.Store
 	t      testing.TB
 	labels map[string]string        // of Leases that put writes
+	once   string                   // their --once key, or ""
 	before func(seen object.Object) // called before a removal reaches the log
 }
 
@@ -36,6 +37,9 @@ func newStore(t testing.TB) *machine { return &machine{Store: controllertest.New
 // put creates a Lease, or renews its newest version. It returns false if there is no Lease to renew.
 func (s *machine) put(op fsm.Op, namespace, name string, change func(*coordinationv1.LeaseSpec)) bool {
 	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: s.labels}}
+	if s.once != "" {
+		lease.Annotations = map[string]string{"leasehold/once": s.once}
+	}
 	if op == fsm.OpUpdate {
 		present := s.State().Get(controllertest.Key(lease))
 		if present == nil {
@@ -168,6 +172,19 @@ func TestAMonitoredLeaseIsNotRemoved(t *testing.T) {
 		stop := s.collect(Rule{Namespace: "system", Age: time.Minute})
 		time.Sleep(Watched + 2*scanEvery)
 		assert.Equal(t, []string{"job", "true"}, s.names("system"))
+		stop()
+	})
+}
+
+func TestTheKeyOfAFinishedJobIsNotRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore(t)
+		s.put(fsm.OpCreate, "system", "other", nil)
+		s.once = "2027-01"
+		s.put(fsm.OpCreate, "system", "monthly", nil)
+		stop := s.collect(Rule{Namespace: "system", Age: time.Minute})
+		time.Sleep(Watched + 2*scanEvery)
+		assert.Equal(t, []string{"monthly"}, s.names("system"))
 		stop()
 	})
 }

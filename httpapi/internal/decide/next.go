@@ -30,4 +30,8 @@ type By struct {
 	Manager string // owner of the fields that the write sets
 	Now     time.Time
 	Origin  Origin
+	// Controller means that the server or a Kubernetes controller writes. No holder is protected from it.
+	Controller bool
+
+	whole bool // the write is an update, not a patch
 }

@@ -18,6 +18,7 @@ func (k *Kind) Update(present *fsm.Object, next object.Object, by By) (Next, err
 	}
 	warnings := object.DropDuplicateOwners(object.Meta(next), false)
 	k.Fields.Update(was, next, by.Manager, by.Now)
+	by.whole = true
 	decided, err := k.replace(present, was, next, by)
 	decided.Warnings = warnings
 	return decided, err
@@ -52,6 +53,9 @@ func (k *Kind) replace(present *fsm.Object, was, next object.Object, by By) (Nex
 	k.Prepare(next, was, by.Now)
 	if found := k.ValidateUpdate(next, was); len(found) > 0 {
 		return Next{}, k.Invalid(present.Key.Name, found)
+	}
+	if err := k.protectFromUpdate(next, was, by); err != nil {
+		return Next{}, err
 	}
 	if k.Released(next, was, by.Origin) { // the client gets next, under the resourceVersion of present; watches get present
 		return Next{Op: fsm.OpDelete, Shown: next}, nil

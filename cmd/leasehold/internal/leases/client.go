@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/internal/dial"
 	"github.com/leasehold/leasehold/cmd/internal/kubeconfig"
+	"github.com/leasehold/leasehold/cmd/internal/kubeflags"
 )
 
 const (
@@ -33,6 +35,7 @@ type client struct {
 
 	servers []server     // the first is in use
 	version string       // the resourceVersion read so far; "" if a list is needed
+	getOnly atomic.Bool  // the user may get the named Lease, but not list it
 	ahead   atomic.Int64 // nanoseconds by which the server's clock is ahead
 }
 
@@ -43,11 +46,7 @@ type server struct {
 }
 
 func newClient(o options) (*client, error) {
-	config, err := o.kube.Load()
-	if err != nil {
-		return nil, err
-	}
-	contexts, err := contextsOf(config, o.kube.Context)
+	contexts, err := contextsOf(o.kube)
 	if err != nil {
 		return nil, err
 	}
@@ -69,11 +68,17 @@ func newClient(o options) (*client, error) {
 }
 
 // contextsOf returns the named context, or else the current one, and the other nodes of its cluster. A node that is named stays alone.
-func contextsOf(config *kubeconfig.Config, name string) ([]kubeconfig.Context, error) {
-	if !kubeconfig.IsNode(name) {
-		return config.SameCluster(name)
+func contextsOf(flags *kubeflags.Flags) ([]kubeconfig.Context, error) {
+	config, err := flags.Load()
+	switch {
+	case flags.InPod(err):
+		return kubeflags.ServiceAccount()
+	case err != nil:
+		return nil, err
+	case !kubeconfig.IsNode(flags.Context):
+		return config.SameCluster(flags.Context)
 	}
-	node, err := config.Context(name)
+	node, err := config.Context(flags.Context)
 	return []kubeconfig.Context{node}, err
 }
 
@@ -142,30 +147,64 @@ type page struct {
 func (c *client) page(ctx context.Context, namespace string, query url.Values, timeout time.Duration) (p page, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, silence(timeout))
 	defer cancel()
-	body, err := c.get(ctx, namespace, query)
-	if err != nil {
+	if c.getOnly.Load() {
+		return c.pageOfOne(ctx, namespace)
+	}
+	err = c.decode(ctx, c.collection(namespace, query), &p)
+	if codeOf(err) == http.StatusForbidden && c.name != "" && namespace != "" && c.selector == "" {
+		p, err = c.pageOfOne(ctx, namespace)
+		c.getOnly.Store(err == nil)
 		return p, err
 	}
-	defer body.Close()
-	if err := json.NewDecoder(body).Decode(&p); err != nil {
-		return p, fmt.Errorf("failed to read Leases from %s: %w", c.servers[0].URL, cmp.Or(context.Cause(ctx), err))
+	if err == nil && p.Kind != "LeaseList" {
+		err = fmt.Errorf("the response from %s is not a list of Leases", c.servers[0].URL)
 	}
-	if p.Kind != "LeaseList" {
-		return p, fmt.Errorf("the response from %s is not a list of Leases", c.servers[0].URL)
-	}
-	return p, nil
+	return p, err
 }
 
-// get requests the Leases of a namespace, or all for "", and returns the body of a successful answer.
-func (c *client) get(ctx context.Context, namespace string, query url.Values) (io.ReadCloser, error) {
-	at, path := c.servers[0], "/apis/coordination.k8s.io/v1/"
-	if namespace != "" {
-		path += "namespaces/" + namespace + "/"
+// pageOfOne gets the named Lease, for a user who has only the permissions of leasehold lock. A watch from its version begins with the
+// current state.
+func (c *client) pageOfOne(ctx context.Context, namespace string) (page, error) {
+	p := page{Metadata: metav1.ListMeta{ResourceVersion: "0"}}
+	var one object
+	err := c.decode(ctx, "namespaces/"+namespace+"/leases/"+c.name, &one)
+	if r, ok := errors.AsType[*refusal](err); ok && r.Reason == metav1.StatusReasonNotFound {
+		return p, nil
 	}
+	if err == nil && one.Metadata.Name != c.name {
+		err = fmt.Errorf("the response from %s is not the requested Lease", c.servers[0].URL)
+	}
+	p.Items = []object{one}
+	return p, err
+}
+
+func (c *client) decode(ctx context.Context, path string, into any) error {
+	body, err := c.get(ctx, path)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	if err := json.NewDecoder(body).Decode(into); err != nil {
+		return fmt.Errorf("failed to read Leases from %s: %w", c.servers[0].URL, cmp.Or(context.Cause(ctx), err))
+	}
+	return nil
+}
+
+// collection returns the path of the Leases of a namespace, or of all for "".
+func (c *client) collection(namespace string, query url.Values) string {
 	if c.name != "" { // in the probe too, so that a right to this one name is enough
 		query.Set("fieldSelector", "metadata.name="+c.name)
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, at.URL+path+"leases?"+query.Encode(), nil)
+	if namespace == "" {
+		return "leases?" + query.Encode()
+	}
+	return "namespaces/" + namespace + "/leases?" + query.Encode()
+}
+
+// get requests a path of the Lease API, and returns the body of a successful answer.
+func (c *client) get(ctx context.Context, path string) (io.ReadCloser, error) {
+	at := c.servers[0]
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, at.URL+"/apis/coordination.k8s.io/v1/"+path, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -101,6 +101,26 @@ func startWatch(t *testing.T, args ...string) (await func(pattern string)) {
 	}
 }
 
+func TestOneLeaseIsShownWithoutThePermissionToList(t *testing.T) {
+	t.Parallel()
+	config := leaseholdtest.Start(t)
+	proxy := proxyTo(t, config)
+	flag := flagFor(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/leases") && !r.URL.Query().Has("watch") {
+			http.Error(w, "{}", http.StatusForbidden)
+			return
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	await := startWatch(t, flag, "x")
+	await("no lease is named default/x")
+	create(t, config, "default", "x", "one")
+	await("one +- +on time")
+	out, err := program.Run(t, "leases", flag, "x")
+	require.NoError(t, err)
+	assert.Contains(t, out, "healthy: 1 lease")
+}
+
 func TestWatchNoticesAHangAndResumesWithoutLosingAChange(t *testing.T) {
 	t.Parallel()
 	server := leaseholdtest.NewServer(t)

@@ -71,10 +71,10 @@ func (c *client) resume(ctx context.Context, report func(update)) (accepted bool
 	defer overdue.Stop()
 
 	from := c.version
-	body, err := c.get(ctx, c.namespace, url.Values{
+	body, err := c.get(ctx, c.collection(c.namespace, url.Values{
 		"watch": {"true"}, "resourceVersion": {from}, "labelSelector": {c.selector},
 		"allowWatchBookmarks": {"true"}, "timeoutSeconds": {fmt.Sprint(watchFor.Seconds())},
-	})
+	}))
 	if err != nil {
 		return false, err
 	}

@@ -179,6 +179,8 @@ func (r row) doubt() string {
 	case r.vacant():
 	case r.holder == placeholder:
 		return "was taken from its holder by a manual eviction; the former holder may still be running, so other clients wait until the Lease expires"
+	case r.expires().IsZero() && r.duration > 0:
+		return "has no renewal time, so it shows as held even if its holder has died; a waiting client takes it after its duration"
 	case r.expires().IsZero():
 		return "never expires, so it still shows as held even if its holder has died"
 	case !r.timed && r.ahead > r.duration:

@@ -14,7 +14,7 @@ const (
 	// recentFailure is how long a failed run is reported although the Lease is held again, as it mostly is in a crash loop.
 	recentFailure = 10 * time.Minute
 	// placeholder is the holder to which docs/operations/lease-history.md gives the Lease of a stuck one.
-	placeholder = "evicted"
+	placeholder = leaseapi.Placeholder
 )
 
 // lastRunIsLatest reports whether the Lease has a record, and nobody has acquired it since.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -65,10 +66,11 @@ func TestVerdictSaysWhenNobodyIsWorking(t *testing.T) {
 		"recovered":          {after(failure, -601, sample("a/x", "h", 0)), healthy, "", ""},
 		"rolling deployment": {after(stop, -1, sample("a/x", "h", 0)), healthy, "", ""},
 
-		"slightly ahead": {sample("a/x", "h", 14), healthy, "", ""},
-		"far ahead":      {sample("a/x", "h", 7200), "^UNKNOWN: a/x has a renewal time 2h in the future", "", healthy},
-		"evicted":        {sample("a/x", "evicted", 0), "^UNKNOWN: a/x was taken from its holder", "", healthy},
-		"never renewed":  {monitored(always, &lease{key: "a/x", holder: "h"}), "^UNKNOWN: a/x never expires", "", ""},
+		"slightly ahead":  {sample("a/x", "h", 14), healthy, "", ""},
+		"far ahead":       {sample("a/x", "h", 7200), "^UNKNOWN: a/x has a renewal time 2h in the future", "", healthy},
+		"evicted":         {sample("a/x", "evicted", 0), "^UNKNOWN: a/x was taken from its holder", "", healthy},
+		"only a duration": {monitored(always, &lease{key: "a/x", holder: "h", duration: time.Minute}), "^UNKNOWN: a/x has no renewal time", "", ""},
+		"never renewed":   {monitored(always, &lease{key: "a/x", holder: "h"}), "^UNKNOWN: a/x never expires", "", ""},
 	} {
 		var want string
 		for i, b := range []*board{

@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -62,7 +63,7 @@ kubeconfig is reloaded without a restart.
 
 The exit status is normally the command's, or 128 + the signal that terminated
 it. lock also has its own exit statuses:
-    0   --once skipped the command
+    0   --once skipped the command, because it has already started with this key
    75   --wait timed out
   124   the Lease was lost, and the command was terminated
   125   lock itself failed
@@ -123,7 +124,7 @@ func Command() *cobra.Command {
 	flags := command.Flags()
 	flags.DurationVar(&o.duration, "duration", shortestDuration,
 		"Lease duration (15s to 24h, in whole seconds): how long others wait to take over if the holder stops renewing")
-	flags.DurationVar(&o.wait, "wait", 0, "how long to wait for the Lease, such as 0 or 5m; exit with status 75 if another client is still renewing the Lease after this time (default no limit)")
+	flags.DurationVar(&o.wait, "wait", 0, "how long to wait for the Lease, such as 0 or 5m; exit with status 75 if a live client still holds the Lease after this time (default no limit)")
 	flags.DurationVar(&o.gracePeriod, "grace-period", defaultGracePeriod,
 		"how long to keep the Lease and wait for child processes after the command exits, before they are terminated. After a stop signal, this is the time that they have to shut down")
 	flags.BoolVar(&o.keepDetached, "keep-detached", false,
@@ -131,7 +132,7 @@ func Command() *cobra.Command {
 	flags.StringVar(&o.signalMode, "signal-mode", signalGroup,
 		`where to forward signals: "group" (the command's process group) or "command" (only the command's own process). With "command", HUP, USR1 and USR2 are ignored while waiting for the Lease`)
 	flags.StringVar(&o.once, "once", "",
-		"key that identifies this run, such as today's date. The command is skipped if it already ran with this key (even if it failed), or if this key sorts before the previous run's key")
+		"key that identifies this run, such as today's date. The command is skipped if it already ran with this key (even if it failed). If this key sorts before the previous run's key, lock fails")
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "print only warnings and errors")
 	flags.StringVarP(&o.namespace, "namespace", "n", "", "namespace of the Lease (default the kubeconfig context's namespace, or \"default\")")
 	return command
@@ -149,6 +150,9 @@ func (o options) validate(hasKey bool) error {
 		return fmt.Errorf("--signal-mode: must be group or command, not %q", o.signalMode)
 	case hasKey && o.once == "": // as from a $(...) that failed
 		return errors.New("--once: the key is empty")
+	case strings.HasPrefix(o.once, "-") || strings.ContainsAny(o.once, "$`%{"): // the job would run once, and be skipped from then on
+		return fmt.Errorf("--once: the key %.80q was not expanded by a shell, or is missing; it must not start with - or contain $, `, %% or {. "+
+			"In a systemd unit or a container, start lock with sh -c", o.once)
 	case len(o.once) > longestKey || !utf8.ValidString(o.once):
 		return fmt.Errorf("--once: the key must be UTF-8 and at most %d bytes long", longestKey)
 	}

@@ -59,13 +59,11 @@ type reading struct {
 	err error
 }
 
-// loadCredentials falls back on a pod's service account, as kubectl does, but not if the user named a kubeconfig: that is another
-// cluster's lock.
 func loadCredentials(flags *kubeflags.Flags) (*credentials, error) {
 	c := &credentials{}
 	config, err := flags.Load()
 	switch unnamed := os.Getenv("KUBECONFIG") == ""; {
-	case errors.Is(err, kubeconfig.ErrNone) && flags.Context == "" && unnamed && os.Getenv("KUBERNETES_SERVICE_HOST") != "":
+	case flags.InPod(err):
 		c.files, c.read = []string{podCA}, readServiceAccount
 	case err != nil:
 		return nil, err
@@ -86,11 +84,8 @@ func loadCredentials(flags *kubeflags.Flags) (*credentials, error) {
 }
 
 func readServiceAccount() (selection, error) {
-	pod, err := kubeconfig.InCluster()
-	if err != nil {
-		return selection{}, fmt.Errorf("no kubeconfig found, and the pod's service account cannot be used: %w", err)
-	}
-	return selection{contexts: []kubeconfig.Context{pod}, files: []string{podCA}}, nil
+	contexts, err := kubeflags.ServiceAccount()
+	return selection{contexts: contexts, files: []string{podCA}}, err
 }
 
 // kubeconfigReader keeps to the context that it read first, also after kubectl config use-context.

@@ -217,9 +217,10 @@ func (s *scene) oneKey() {
 	run := func(key string) *process { return s.lock(fmt.Sprintf(`sh -c 'echo %s >> runs'`, key), "--once", key) }
 	all := []*process{run("day-2"), run("day-2"), run("day-2")}
 	all[0].status()
-	for _, p := range append(all, run("day-2"), run("day-2"), run("day-1")) {
+	for _, p := range append(all, run("day-2"), run("day-2")) {
 		assert.Zero(s.t, p.status())
 	}
+	assert.Equal(s.t, guard.StatusFailed, run("day-1").status())
 	assert.Zero(s.t, run("day-3").status())
 	assert.Equal(s.t, "day-2\nday-3\n", s.read("runs"))
 }
@@ -240,7 +241,7 @@ func (s *scene) deletion() {
 	a := s.holder("work A deaf")
 	s.waiter("B")
 	at := guard.Now()
-	require.NoError(s.t, s.leases().Delete(s.t.Context(), s.lease, metav1.DeleteOptions{}))
+	require.NoError(s.t, s.leases().Delete(s.t.Context(), s.lease, *metav1.NewDeleteOptions(0)))
 	assert.Equal(s.t, statusLost, a.status())
 	assert.Contains(s.t, a.Output(), "taken or deleted")
 	s.handOver("A", "B")

@@ -39,6 +39,7 @@ func (s *scene) statuses() {
 	s.expect(`$L -- ./plain`, 0, `^no interpreter named\n$`)
 	s.expect(`$L --once 0 -- ./orphan || { echo $?; $L --once 0 -- echo ran; }`, 0, `cannot run "./orphan": failed to run its interpreter.*\n127\nran\n$`)
 	s.expect(`leasehold -n default lock $LEASE -- sh -c 'exit 3'`, 3, `^$`)
+	s.expect(`$L -- leasehold lock other-$LEASE -- $L -q -- echo ran`, 125, `^leasehold: .*would wait for itself.*\n$`)
 	s.expect(`$L -q --once 1 -- true && $L -q --once 1 -- false`, 0, `^$`)
 }
 
@@ -48,6 +49,7 @@ func (s *scene) badInput() {
 	s.expect(`$L true`, 125, `NAME -- COMMAND`)
 	s.expect(`$L --wiat 0 -- true`, 125, `unknown flag`)
 	s.expect(`$L --once "" -- true`, 125, `--once: the key is empty`)
+	s.expect(`for key in '$(date +%F)' %F '{{ ds }}' $'\x60date\x60' --keep-detached; do $L --once "$key" -- true; done`, 125, `^(.*not expanded by a shell.*\n){5}$`)
 	s.expect(`$L --duration 14s -- true`, 125, `--duration`)
 	s.expect(`leasehold lock Nightly_Backup -- true`, 125, `try "nightly-backup"`)
 	s.expect(`leasehold lock -n a b/job -- true`, 125, `does not match --namespace`)

@@ -108,7 +108,7 @@ func (s *scene) quiet() {
 	s.holder("work A", "--once=day-2")
 	s.expect(`$L -q --once day-2 --wait 0 -- true`, 0, `^$`)
 	s.expect(`$L -q --wait 0 -- true`, statusBusy, `^$`)
-	s.expect(`$L -q --once day-1 -- true`, 0, `"day-2"\) sorts after this run's key \("day-1"`)
+	s.expect(`$L -q --once day-1 -- true`, 125, `"day-2"\) sorts after this run's key \("day-1"`)
 	s.expect(`$L -q --once day-3 --wait 0 -- true`, statusBusy, `still held by "\S+" since 2`)
 	s.expect(`$L -q --wait 1s -- true`, statusBusy, `gave up after --wait 1s`)
 	down := s.link(s.address())

@@ -56,7 +56,7 @@ func (s *scene) unkillableCommand() {
 func (s *scene) unkillableAfterLoss() {
 	a := s.privileged(`sudo setsid -f sleep 600; echo ready; tail -f /dev/null`)
 	a.awaitOutput("ready")
-	require.NoError(s.t, s.leases().Delete(s.t.Context(), s.lease, metav1.DeleteOptions{}))
+	require.NoError(s.t, s.leases().Delete(s.t.Context(), s.lease, *metav1.NewDeleteOptions(0)))
 	s.awaitStatus("124")
 	assert.Regexp(s.t, `cannot kill the processes sleep \(PID \d+\);`, a.Output())
 }

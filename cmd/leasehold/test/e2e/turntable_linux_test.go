@@ -50,18 +50,15 @@ func TestTurnTable(t *testing.T) {
 	etcdRequests := func() float64 {
 		return sumOfSeries(t, &http.Client{Transport: &http.Transport{TLSClientConfig: secure}}, etcdURL, `grpc_server_started_total\{.*\}`)
 	}
-	job := func(e *contest, name string) []string {
-		return []string{"--", "bash", "-c", `echo "$1 0 ${EPOCHREALTIME/[.,]}" >>"$2"; exec sleep "$3"`, "bash", name, e.journal, fmt.Sprint(turnJob.Seconds())}
-	}
 	tools := []turnTool{
 		{"leasehold lock", c.addressAt(0), leaseholdRequests, func(e *contest, name, address string) []string {
-			return append([]string{leasehold, "lock", e.lease, "-q", "--kubeconfig", c.kubeconfigFor(address)}, job(e, name)...)
+			return append([]string{leasehold, "lock", e.lease, "-q", "--kubeconfig", c.kubeconfigFor(address)}, e.job(name, turnJob)...)
 		}},
 		{"leaselock.Lead", c.addressAt(0), leaseholdRequests, func(e *contest, name, address string) []string {
 			return []string{program, "--kubeconfig", c.kubeconfigFor(address), "--lease", e.lease, "--name", name, "--journal", e.journal, "--job", turnJob.String(), "lead"}
 		}},
 		{"etcdctl lock", strings.TrimPrefix(etcdURL, "https://"), etcdRequests, func(e *contest, name, address string) []string {
-			return slices.Concat([]string{etcdctl, "--endpoints", "https://" + address}, etcdFlags[2:], []string{"lock", "--ttl", "15", e.lease}, job(e, name))
+			return slices.Concat([]string{etcdctl, "--endpoints", "https://" + address}, etcdFlags[2:], []string{"lock", "--ttl", "15", e.lease}, e.job(name, turnJob))
 		}},
 	}
 	for i, distances := range [][]int{{0, 0, 0, 0, 5, 10, 15, 20, 25, 30}, {0, 0, 150}, {0, 0, 0, 0, 0, 0, 0, 0, 0, 150}} {
@@ -73,6 +70,11 @@ func TestTurnTable(t *testing.T) {
 		}
 		fmt.Printf("\n| %v ms away | Smallest share, of a fair one | Longest wait | Requests for each run | Runs |\n%s", distances, rows)
 	}
+}
+
+// job returns the last arguments of a lock tool, for a command that writes an entry and then lasts for a time.
+func (c *contest) job(name string, lasting time.Duration) []string {
+	return []string{"--", "bash", "-c", `echo "$1 0 ${EPOCHREALTIME/[.,]}" >>"$2"; exec sleep "$3"`, "bash", name, c.journal, fmt.Sprint(lasting.Seconds())}
 }
 
 type turnTool struct {

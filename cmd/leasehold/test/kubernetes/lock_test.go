@@ -51,6 +51,9 @@ func TestLockTable(t *testing.T) {
 	t.Run("Turns", func(t *testing.T) {
 		testIn(t, "../e2e", "TestTurnTable", etcdFlags, "LEASEHOLD_E2E_ETCDCTL="+programs["etcdctl"])
 	})
+	t.Run("Queues", func(t *testing.T) {
+		testIn(t, "../e2e", "TestQueueTable", etcdFlags, "LEASEHOLD_E2E_ETCDCTL="+programs["etcdctl"])
+	})
 	t.Run("Elections", func(t *testing.T) {
 		pids := "LEASEHOLD_E2E_ETCD_PIDS="
 		for _, member := range p.etcd.members {

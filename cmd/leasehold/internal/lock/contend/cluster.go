@@ -1,6 +1,7 @@
 package contend
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -33,13 +34,18 @@ const (
 	slowRead = time.Second
 	// forbiddenPause is the time after which a refused watch is tried again.
 	forbiddenPause = time.Minute
+	// A connection that is silent for pingAfter gets a ping, and ends if that gets no response within pingTimeout. So a long request
+	// timeout, which is for a slow server, does not delay the failover from a dead one.
+	pingAfter   = 3 * time.Second
+	pingTimeout = 5 * time.Second
 )
 
 // Cluster is a Server behind the addresses of one cluster. After a failure it goes to another address. It closes its connections then,
 // so that a balancer chooses a node again. Only one goroutine may call its methods, except Replace.
 type Cluster struct {
 	namespace, name string
-	addresses       []address // the first is in use
+	timeout         time.Duration // of a request, and of each step of a connection
+	addresses       []address     // the first is in use
 	changes         chan *coordinationv1.Lease
 	endWatch        context.CancelFunc // nil while no watch runs
 	replacement     atomic.Pointer[Cluster]
@@ -60,19 +66,23 @@ type answer struct {
 }
 
 // Connect returns the Server for one Lease. It sends nothing yet.
-func Connect(contexts []kubeconfig.Context, namespace, name string) (*Cluster, error) {
-	c := &Cluster{namespace: namespace, name: name, changes: make(chan *coordinationv1.Lease, 1)}
+func Connect(contexts []kubeconfig.Context, namespace, name string, timeout time.Duration) (*Cluster, error) {
+	c := &Cluster{namespace: namespace, name: name, timeout: timeout, changes: make(chan *coordinationv1.Lease, 1)}
 	scheme := runtime.NewScheme() // client-go's typed client would link all Kubernetes types
 	if err := coordinationv1.AddToScheme(scheme); err != nil {
 		return nil, err
 	}
 	for _, at := range contexts {
-		base := &http.Transport{TLSHandshakeTimeout: requestTimeout, ForceAttemptHTTP2: true}
+		base := &http.Transport{
+			TLSHandshakeTimeout: timeout,
+			ForceAttemptHTTP2:   true,
+			HTTP2:               &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
+		}
 		transport, err := at.Transport(base)
 		if err != nil {
 			return nil, err
 		}
-		connections := connrotation.NewDialer(dial.WithTimeout(base.DialContext, requestTimeout))
+		connections := connrotation.NewDialer(dial.WithTimeout(base.DialContext, timeout))
 		base.DialContext = connections.DialContext
 		client, err := rest.RESTClientForConfigAndClient(&rest.Config{
 			Host:           at.URL,
@@ -97,12 +107,12 @@ func Connect(contexts []kubeconfig.Context, namespace, name string) (*Cluster, e
 // Replace makes later requests use other addresses or credentials of the same cluster. It changes nothing unless they reach the same Lease,
 // and may update it.
 func (c *Cluster) Replace(ctx context.Context, contexts []kubeconfig.Context) error {
-	next, err := Connect(contexts, c.namespace, c.name)
+	next, err := Connect(contexts, c.namespace, c.name, c.timeout)
 	if err != nil {
 		return err
 	}
 	dial.ResolveAll(ctx, contexts)
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := withTimeout(ctx, c.timeout)
 	defer cancel()
 	if err := next.probe(ctx, c.uid.Load()); err != nil {
 		next.Close()
@@ -240,6 +250,7 @@ func (c *Cluster) send(ctx context.Context, at address, request *rest.Request) (
 	go func() {
 		result := request.Do(ctx)
 		err := result.Into(&lease)
+		keepRetryAfter(result, err)
 		if warnings := result.Warnings(); apierrors.IsForbidden(err) && len(warnings) > 0 { // Leasehold's names the remedy
 			err = fmt.Errorf("%w; %s", err, warnings[0].Text)
 		}
@@ -259,11 +270,21 @@ func (c *Cluster) send(ctx context.Context, at address, request *rest.Request) (
 	case err == nil:
 		err = errors.New("the response is not the requested Lease")
 	case ctx.Err() != nil:
-		err = fmt.Errorf("no response within %v", requestTimeout)
+		err = context.Cause(ctx)
 	case sending:
 		err = failed.Err // without the path
 	}
 	return nil, fmt.Errorf("%s: %w%s", at.url, err, at.credentialHint(err))
+}
+
+// keepRetryAfter copies the header Retry-After into the error of a result. client-go drops it if the body is a Status.
+func keepRetryAfter(result rest.Result, err error) {
+	_, fromHeader := result.Raw()
+	seconds, _ := apierrors.SuggestsClientDelay(fromHeader)
+	if status, ok := errors.AsType[*apierrors.StatusError](err); ok && seconds > 0 {
+		status.ErrStatus.Details = cmp.Or(status.ErrStatus.Details, &metav1.StatusDetails{})
+		status.ErrStatus.Details.RetryAfterSeconds = int32(seconds)
+	}
 }
 
 // credentialHint returns a clause with the likely cause of err, or "". A server reports an expired certificate as a bare 401, as a 403

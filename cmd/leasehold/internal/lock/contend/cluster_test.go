@@ -3,6 +3,7 @@ package contend
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -42,7 +43,7 @@ func contextsFor(t *testing.T, user *api.AuthInfo, urls ...string) (contexts []k
 }
 
 func connect(t *testing.T, user *api.AuthInfo, urls ...string) *Cluster {
-	c, err := Connect(contextsFor(t, user, urls...), "default", "x")
+	c, err := Connect(contextsFor(t, user, urls...), "default", "x", 3*time.Second)
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	return c
@@ -160,11 +161,29 @@ func TestClusterOpensANewConnectionAfterAFailureAlsoWithAPlugin(t *testing.T) {
 	assert.NotEqual(t, <-from, <-from)
 }
 
+func TestClusterReportsRetryAfterWhateverTheBody(t *testing.T) {
+	for contentType, body := range map[string]string{
+		"text/plain":       "Too many requests",
+		"application/json": `{"apiVersion":"v1","kind":"Status","status":"Failure","reason":"TooManyRequests","code":429}`,
+	} {
+		server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", contentType)
+			w.Header().Set("Retry-After", "4")
+			w.WriteHeader(http.StatusTooManyRequests)
+			fmt.Fprint(w, body)
+		}))
+		t.Cleanup(server.Close)
+		_, err := connect(t, &api.AuthInfo{}, server.URL).Read(t.Context())
+		seconds, _ := apierrors.SuggestsClientDelay(err)
+		assert.Equal(t, 4, seconds, "%v", err)
+	}
+}
+
 func TestClusterDoesNotWaitForAPluginThatHangs(t *testing.T) {
 	hang := filepath.Join(t.TempDir(), "hang")
 	c := connect(t, plugin(`while [ -e `+hang+` ]; do sleep 0.1; done`), leaseholdtest.Start(t).Host)
 	require.NoError(t, os.WriteFile(hang, nil, 0o600))
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	ctx, cancel := withTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	_, err := c.Read(ctx)
 	assert.ErrorContains(t, err, "no response")

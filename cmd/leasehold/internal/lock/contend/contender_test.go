@@ -299,13 +299,13 @@ func TestAnAcquisitionWhoseAnswerIsLostIsRepeatedOrUndone(t *testing.T) {
 			assert.Equal(t, "2", lease.ResourceVersion)
 			if interrupt {
 				require.ErrorIs(t, err, context.Canceled)
-				assert.Empty(t, holder(lease))
+				assert.Empty(t, *lease.Spec.HolderIdentity)
 				assert.Empty(t, lease.Annotations)
 				return
 			}
 			require.NoError(t, err)
 			assert.Equal(t, "2", hold.Token)
-			assert.Greater(t, hold.Sent, requestTimeout)
+			assert.Greater(t, hold.Sent, a.timeout())
 			assert.Zero(t, *lease.Spec.LeaseTransitions)
 		})
 	}

@@ -110,6 +110,12 @@ func (s *store) requested() int {
 	return s.requests
 }
 
+func (l *link) written() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.writes
+}
+
 func (s *store) delete() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,6 +137,8 @@ type way struct {
 	lag         time.Duration // of the watch
 	blind       bool          // a watch is forbidden, and one that is open delivers nothing
 	closed      bool          // connections are refused
+	admission   time.Duration // a further delay of a write, as by a webhook
+	retryAfter  int           // if not 0, a write gets 429 with these seconds
 }
 
 var (
@@ -143,8 +151,9 @@ var (
 // link is one replica's connection to the store.
 type link struct {
 	*store
-	way   way
-	reads int
+	way way
+
+	reads, writes int
 }
 
 func (l *link) set(w way) {
@@ -161,6 +170,16 @@ func (l *link) Read(ctx context.Context) (*coordinationv1.Lease, error) {
 }
 
 func (l *link) Write(ctx context.Context, next *coordinationv1.Lease) (*coordinationv1.Lease, error) {
+	l.mu.Lock()
+	w := l.way
+	l.writes++
+	l.mu.Unlock()
+	if w.retryAfter > 0 {
+		return nil, apierrors.NewTooManyRequests("overloaded", w.retryAfter)
+	}
+	if w.admission > 0 && !sleep(ctx, w.admission) {
+		return nil, ctx.Err()
+	}
 	return l.call(ctx, func() (*coordinationv1.Lease, error) { return l.put(next) })
 }
 
@@ -253,7 +272,7 @@ func (l *link) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch {
 	case errors.Is(err, contend.ErrChanged):
 		return reject(apierrors.NewConflict(resource, name, err))
-	case apierrors.IsForbidden(err):
+	case apierrors.IsForbidden(err), apierrors.IsTooManyRequests(err):
 		return reject(err.(*apierrors.StatusError))
 	case err != nil:
 		return nil, err
@@ -290,7 +309,11 @@ func (l *link) serveWatch(ctx context.Context) (*http.Response, error) {
 
 func reject(err *apierrors.StatusError) (*http.Response, error) {
 	err.ErrStatus.TypeMeta = metav1.TypeMeta{APIVersion: "v1", Kind: "Status"}
-	return respond(int(err.ErrStatus.Code), err.ErrStatus)
+	response, failure := respond(int(err.ErrStatus.Code), err.ErrStatus)
+	if seconds, ok := apierrors.SuggestsClientDelay(err); ok {
+		response.Header.Set("Retry-After", strconv.Itoa(seconds))
+	}
+	return response, failure
 }
 
 func respond(code int, body any) (*http.Response, error) {

@@ -13,13 +13,14 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 
 	"github.com/leasehold/leasehold/cmd/internal/lastrun"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/election"
 )
 
 const (
 	ms  = time.Millisecond
 	job = 200 * ms
 	// longestPause is the most that a waiter adds after a success.
-	longestPause = 800 * ms
+	longestPause = election.LongestPause
 )
 
 // away returns the way of a replica whose round trip takes that much longer.
@@ -87,6 +88,41 @@ func (w *world) queue(elect elector) *replica {
 
 // turnScenarios are the scenarios about the order of waiters.
 var turnScenarios = map[string]func(w *world, a, b elector){
+	"waiters that arrive during one job run in the order of their arrival": func(w *world, a, b elector) {
+		for _, c := range []struct{ first, gap time.Duration }{{300 * ms, 300 * ms}, {30 * second, 300 * ms}, {10 * time.Minute, 6 * second}} {
+			leader := w.start("leader", a, healthy)
+			w.after(c.first - c.gap)
+			var waiting []*replica
+			for i := range 7 {
+				w.after(c.gap)
+				waiting = append(waiting, w.start(fmt.Sprint(i), []elector{a, b}[i%2], away(time.Duration(6-i)*ms/4)))
+			}
+			for _, next := range waiting {
+				w.after(second)
+				leader.finish <- nil
+				w.takesOver(next, 0, longestPause)
+				leader = next
+			}
+			leader.stop()
+			<-leader.done
+		}
+	},
+	"a burst of sixty jobs needs few requests": func(w *world, a, b elector) {
+		var all []*replica
+		for i := range 60 {
+			all = append(all, w.start(fmt.Sprint(i), []elector{a, b}[i%2], healthy))
+			w.after(20 * ms)
+		}
+		writes := 0
+		for _, r := range all {
+			r.finish <- nil
+		}
+		for _, r := range all {
+			require.NoError(w.t, r.result())
+			writes += r.written()
+		}
+		assert.Less(w.t, writes, 3*len(all), "two for each job, and few conflicts")
+	},
 	"waiters get the Lease in the order of the terms in which they came": func(w *world, a, b elector) {
 		leader := w.queue(a)
 		var waiting []*replica
@@ -192,7 +228,7 @@ var turnScenarios = map[string]func(w *world, a, b elector){
 		w.queue(a).finish <- nil
 		w.after(longestPause)
 		for range 64 {
-			w.after(300 * ms)
+			w.after(400 * ms)
 			before := w.requested()
 			r := w.start("alone", b, blind)
 			w.takesOver(r, 0, 4*ms)
@@ -201,11 +237,11 @@ var turnScenarios = map[string]func(w *world, a, b elector){
 			<-r.done
 		}
 	},
-	"a lone contender that returns at once pauses in one term of 32": func(w *world, a, b elector) {
+	"a lone contender that returns at once pauses for long in one term of 32": func(w *world, a, b elector) {
 		paused := 0
 		for i := range 320 {
 			r := w.start("alone", []elector{a, b}[i%2], blind)
-			if w.after(4*ms) == nil {
+			if w.after(turn) == nil {
 				paused++
 			}
 			r.finish <- nil
@@ -213,7 +249,7 @@ var turnScenarios = map[string]func(w *world, a, b elector){
 		}
 		assert.InDelta(w.t, 10, paused, 1)
 	},
-	"waiters that have left delay the next by less than a second": func(w *world, a, b elector) {
+	"waiters that have left delay the next by a bounded pause": func(w *world, a, b elector) {
 		var left []*replica
 		for range 30 {
 			left = append(left, w.start("left", a, healthy))
@@ -231,7 +267,7 @@ var turnScenarios = map[string]func(w *world, a, b elector){
 		leader.finish <- nil
 		w.takesOver(next, 10*50*ms, longestPause+instant)
 	},
-	"a forged record delays a waiter by less than a second, however often it is written": func(w *world, a, b elector) {
+	"a forged record delays a waiter by a bounded pause, however often it is written": func(w *world, a, b elector) {
 		leader := w.start("leader", a, healthy)
 		w.after(second)
 		leader.finish <- nil

@@ -1,0 +1,77 @@
+package election
+
+import (
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// MarkKey is the annotation that names a holder whose work stops before its duration ends. Only its release removes it, so it outlasts
+// another client that clears or replaces the holder.
+const MarkKey = "leasehold/stops-in-time"
+
+// Renew makes next a renewal by identity, and reports whether identity was its holder. client-go sees a renewal only by a new renewTime.
+func Renew(next *coordinationv1.Lease, identity string, duration time.Duration, wall time.Time) (held bool) {
+	held = Holder(next) == identity
+	seconds := int32(duration / time.Second)
+	next.Spec.HolderIdentity = &identity
+	next.Spec.RenewTime = stored(wall)
+	next.Spec.LeaseDurationSeconds = &seconds
+	metav1.SetMetaDataAnnotation(&next.ObjectMeta, MarkKey, identity)
+	return held
+}
+
+// Release makes next a release by identity, whose work must have ended. It reports whether that may be written: if identity is the holder,
+// or if another client has cleared it. The release has a later renewTime even if the clock was set back, because that is what proves it.
+func Release(next *coordinationv1.Lease, identity string, wall time.Time) (ours bool) {
+	ours = claimant(next) == identity
+	released := stored(wall)
+	if last := next.Spec.RenewTime; !later(released, last) {
+		released = stored(last.Add(time.Microsecond))
+	}
+	next.Spec.HolderIdentity = new(string) // as client-go does
+	next.Spec.RenewTime = released
+	delete(next.Annotations, MarkKey)
+	return ours
+}
+
+// Holder returns "" for a Lease without a holder.
+func Holder(lease *coordinationv1.Lease) string {
+	if lease.Spec.HolderIdentity == nil {
+		return ""
+	}
+	return *lease.Spec.HolderIdentity
+}
+
+// claimant returns who may be working according to a version: its holder, or else the holder that has not confirmed its release.
+func claimant(lease *coordinationv1.Lease) string {
+	if holder := Holder(lease); holder != "" {
+		return holder
+	}
+	return lease.Annotations[MarkKey]
+}
+
+// transitions returns -1 for a Lease that nobody has acquired.
+func transitions(lease *coordinationv1.Lease) int64 {
+	if lease.Spec.LeaseTransitions == nil {
+		return -1
+	}
+	return int64(*lease.Spec.LeaseTransitions)
+}
+
+// storedDuration returns 0 for a Lease that states none.
+func storedDuration(lease *coordinationv1.Lease) time.Duration {
+	if seconds := lease.Spec.LeaseDurationSeconds; seconds != nil && *seconds > 0 {
+		return time.Duration(*seconds) * time.Second
+	}
+	return 0
+}
+
+// stored returns a time as the server stores it.
+func stored(wall time.Time) *metav1.MicroTime {
+	return &metav1.MicroTime{Time: wall.Truncate(time.Microsecond)}
+}
+
+// later reports whether a is set, and is after b if that is set too.
+func later(a, b *metav1.MicroTime) bool { return a != nil && (b == nil || b.Before(a)) }

@@ -1,0 +1,144 @@
+//go:build go1.25
+
+package leaselock
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/scheme"
+	coordination "k8s.io/client-go/kubernetes/typed/coordination/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/leaderelection"
+	"k8s.io/client-go/tools/leaderelection/resourcelock"
+)
+
+// slowServer stores one Lease in simulated time. Only one goroutine sends requests.
+type slowServer struct {
+	delay       func(write int) time.Duration // of the response to a write
+	cutAt       time.Time                     // from then on, no request arrives
+	writes      int
+	body        []byte
+	contentType string
+	lease       *coordinationv1.Lease
+	changed     time.Time // the last write that a standby can see
+}
+
+func (s *slowServer) RoundTrip(r *http.Request) (*http.Response, error) {
+	var delay time.Duration
+	switch {
+	case !s.cutAt.IsZero() && time.Now().After(s.cutAt):
+		delay = time.Hour
+	case r.Method != http.MethodGet:
+		s.body, _ = io.ReadAll(r.Body) // from memory
+		s.contentType = r.Header.Get("Content-Type")
+		object, _, err := scheme.Codecs.UniversalDeserializer().Decode(s.body, nil, nil)
+		if err != nil {
+			return nil, err
+		}
+		next := object.(*coordinationv1.Lease)
+		if s.lease == nil || s.lease.Spec.RenewTime.Unix() != next.Spec.RenewTime.Unix() {
+			s.changed = time.Now()
+		}
+		s.lease, s.writes = next, s.writes+1
+		delay = s.delay(s.writes)
+	case s.lease == nil:
+		return &http.Response{StatusCode: http.StatusNotFound, Body: http.NoBody}, nil
+	}
+	select {
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
+	case <-time.After(delay):
+	}
+	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {s.contentType}}, Body: io.NopCloser(strings.NewReader(string(s.body)))}, nil
+}
+
+// client is one of LoadConfig, with a connection to s that never ends.
+func (s *slowServer) client() *coordination.CoordinationV1Client {
+	f := &failover{host: "node", reloadAt: time.Now().Add(forever)}
+	connect := func() *connection {
+		return &connection{server: &server{url: &url.URL{Host: "node"}}, authenticated: s, base: &http.Transport{}, status: http.StatusOK}
+	}
+	return coordination.NewForConfigOrDie(&rest.Config{Host: "https://node", QPS: -1, Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
+		f.current = connect()
+		return f.RoundTrip(r)
+	})})
+}
+
+type transportFunc func(*http.Request) (*http.Response, error)
+
+func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// elect runs client-go's elector with its default RenewDeadline and RetryPeriod, and reports whether it has led.
+func (s *slowServer) elect(ctx context.Context, duration time.Duration) bool {
+	var led atomic.Bool
+	leaderelection.RunOrDie(ctx, leaderelection.LeaderElectionConfig{
+		Lock: &resourcelock.LeaseLock{
+			LeaseMeta: metav1.ObjectMeta{Namespace: "ns", Name: "lock"}, Client: s.client(), LockConfig: resourcelock.ResourceLockConfig{Identity: "a"},
+		},
+		LeaseDuration: duration, RenewDeadline: 10 * time.Second, RetryPeriod: 2 * time.Second,
+		Callbacks: leaderelection.LeaderCallbacks{OnStartedLeading: func(context.Context) { led.Store(true) }, OnStoppedLeading: func() {}},
+	})
+	synctest.Wait()
+	return led.Load()
+}
+
+func TestClientGoWithItsDefaultTimingsStopsBeforeItsLeaseExpires(t *testing.T) {
+	for slow := 1; slow <= 3; slow++ { // the acquisition, the renewal in the same second, and a later one
+		for delay := time.Second; delay < 10*time.Second; delay += 700 * time.Millisecond {
+			for phase := time.Duration(0); phase < time.Second; phase += 450 * time.Millisecond {
+				synctest.Test(t, func(t *testing.T) {
+					time.Sleep(phase)
+					s := &slowServer{}
+					s.delay = func(write int) time.Duration {
+						if write != slow {
+							return 0
+						}
+						s.cutAt = time.Now()
+						return delay
+					}
+					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+					defer cancel()
+					if led := s.elect(ctx, 15*time.Second); led {
+						assert.Less(t, time.Since(s.changed), 15*time.Second, "in simulated time; write %d took %v", slow, delay)
+					} else {
+						assert.Equal(t, 1, slow)
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestClientGoKeepsItsLeaseOnASlowServerIfItsDurationAllows(t *testing.T) {
+	for duration, delay := range map[time.Duration]time.Duration{15 * time.Second: 1400 * time.Millisecond, 25 * time.Second: 4900 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+			defer cancel()
+			s := &slowServer{delay: func(int) time.Duration { return delay }}
+			assert.True(t, s.elect(ctx, duration))
+			assert.Error(t, ctx.Err(), "the elector has lost its Lease of %v", duration)
+		})
+	}
+}
+
+func TestOtherWritesOfALeaseMayBeSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &slowServer{delay: func(int) time.Duration { return time.Minute }}
+		record := resourcelock.LeaderElectionRecord{HolderIdentity: "a", LeaseDurationSeconds: 15, AcquireTime: metav1.Now(), RenewTime: metav1.Now()}
+		lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: "lock"}, Spec: resourcelock.LeaderElectionRecordToLeaseSpec(&record)}
+		_, err := s.client().Leases("ns").Update(t.Context(), lease, metav1.UpdateOptions{})
+		require.NoError(t, err)
+	})
+}
