@@ -1,5 +1,5 @@
 // Package coordinated elects the holders of Leases from LeaseCandidates, as kube-apiserver does with its gate
-// CoordinatedLeaderElection on (KEP-4355). docs/develop/coordinated-leader-election.md leads to the rules.
+// CoordinatedLeaderElection on (KEP-4355). docs/develop/coordinated-leader-election.md has the rules.
 //
 // The rules are pure functions in two files: candidate.go orders the candidates, and decide.go turns observations into writes. index.go
 // keeps the observations, and controller.go follows the store and writes. A Controller should run on one node, the leader. Two at once do
