@@ -52,7 +52,7 @@ func TestPageShowsCompiledCode(t *testing.T) {
 		sources += string(text)
 	}
 	unindented := func(code string) string { return regexp.MustCompile(`(?m)^\t+`).ReplaceAllString(code, "") }
-	for _, page := range []string{"leader-election.md", "migrate-a-controller.md", "multi-cluster.md"} {
+	for _, page := range []string{"leader-election.md", "two-servers.md"} {
 		for _, block := range manual.Read(t, repository, "docs/develop", page).Blocks("go") {
 			if !strings.HasPrefix(block.Text, "package main\n") { // package e2e builds and runs that one
 				assert.Contains(t, unindented(sources), unindented(block.Text))

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// These tests check docs/develop/multi-cluster.md. Each replica has its own Kubernetes cluster, and all share Leasehold.
+// These tests check docs/develop/two-servers.md. Each replica has its own Kubernetes cluster, and all share Leasehold.
 
 func (w *world) inOwnCluster(id string) *replica {
 	r := w.replica(id, advised(w.t)[0])

@@ -19,7 +19,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 )
 
-// TestControllerMovesItsLockThereAndBack follows docs/develop/migrate-a-controller.md, from a kube-apiserver with its own etcd.
+// TestControllerMovesItsLockThereAndBack follows docs/develop/two-servers.md, from a kube-apiserver with its own etcd.
 // In each rolling update the leader is killed twice, while replicas of two versions compete.
 func TestControllerMovesItsLockThereAndBack(t *testing.T) {
 	plane := startControlPlane(t, "kube-apiserver", 1)

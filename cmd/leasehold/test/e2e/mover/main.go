@@ -1,5 +1,5 @@
 // Command mover is one replica of a controller-runtime operator that moves its lock, with the code of
-// docs/develop/migrate-a-controller.md. While it leads, it prints its name again and again. The module test/kubernetes runs it.
+// docs/develop/two-servers.md. While it leads, it prints its name again and again. The module test/kubernetes runs it.
 package main
 
 import (
