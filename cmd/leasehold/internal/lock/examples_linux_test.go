@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -85,8 +86,9 @@ func (s *scene) journal() {
 func TestTheDocumentedKeysSkipNoRun(t *testing.T) {
 	skip.Slow(t)
 	text := example
+	unescaped := strings.NewReplacer(`\%`, "%", "%%", "%", "$$", "$") // by cron and by systemd
 	for _, page := range []string{"develop/distributed-locks.md", "reference/lock.md"} {
-		text += strings.ReplaceAll(manual.Read(t, "../../../../docs", page).Text, `\%`, "%")
+		text += unescaped.Replace(manual.Read(t, "../../../../docs", page).Text)
 	}
 	commands := map[string]bool{}
 	for _, match := range regexp.MustCompile(`--once "\$\((.*?)\)"`).FindAllStringSubmatch(text, -1) {
@@ -112,9 +114,13 @@ func TestTheDocumentedKeysSkipNoRun(t *testing.T) {
 			keys := strings.Fields(string(out))
 			require.Len(t, keys, len(times))
 			for i, at := range times {
-				if !strings.Contains(command, "%H") { // one key for each local day, and the same one in every zone
+				switch {
+				case strings.Contains(command, "%V"): // one key for each week from Monday
+					year, week := at.ISOWeek()
+					require.Equal(t, fmt.Sprintf("%d-W%02d", year, week), keys[i], "%s at %v", command, at)
+				case !strings.Contains(command, "%H"): // one key for each local day, and the same one in every zone
 					require.Equal(t, at.Format(time.DateOnly), keys[i], "%s at %v", command, at)
-				} else if i > 0 {
+				case i > 0:
 					require.Greater(t, keys[i], keys[i-1], "%s at %v", command, at)
 				}
 			}

@@ -3,7 +3,6 @@ package lock
 import (
 	"cmp"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -12,9 +11,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/skip"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 )
 
 // job is a row of the comparison with flock.
@@ -26,7 +25,7 @@ type job struct {
 	keys   []string // the line is typed on a terminal; then in turn a text to wait for, and keys to press
 	want   result
 
-	difference string // the first cell of a row in docs/reference/lock.md
+	difference string // the first cell of a row in docs/reference/lock.md, or a key of inProse
 	lock       result // in place of want, if there is a difference
 	warning    string // a pattern for what lock prints itself; by default nothing
 }
@@ -62,23 +61,22 @@ func TestJobsRunAsUnderFlock(t *testing.T) {
 	all.Wait()
 }
 
+// inProse has the differences that have no row in the reference's table, and the words that describe them instead.
+var inProse = map[string]string{
+	"The command is `setsid` without `-w`":       "`setsid` without `-w`",
+	"A detached helper keeps its descriptors":    "`--keep-detached` releases the Lease",
+	"The caller exits on Ctrl-C without waiting": "If the command has the terminal, the caller gets the signal afterwards",
+}
+
 func TestTheReferenceListsEachDifferenceFromFlock(t *testing.T) {
 	skip.Slow(t)
-	page, err := os.ReadFile("../../../../docs/reference/lock.md")
-	require.NoError(t, err)
-	table := regexp.MustCompile(`(?s)## Differences from flock\n.*?---\|\n(.*?)\n\n`).FindSubmatch(page)
-	require.NotNil(t, table)
-	documented, tested := map[string]bool{}, map[string]bool{}
-	for row := range strings.Lines(string(table[1])) {
-		documented[strings.TrimSpace(strings.Split(row, "|")[1])] = true
-	}
+	events := manual.Read(t, "../../../../docs/reference/lock.md").Section("Events and exit codes").Text
 	for name, j := range jobs {
 		if j.difference != "" {
-			tested[j.difference] = true
+			assert.Contains(t, events, cmp.Or(inProse[j.difference], "\n| "+j.difference+" |"), name)
 		}
 		assert.Equal(t, j.difference != "", j.warning != "" || j.difference != "" && j.lock != j.want, name)
 	}
-	assert.Equal(t, documented, tested)
 }
 
 func (s *scene) runJob(j job, locker string, want result, warning string) {
