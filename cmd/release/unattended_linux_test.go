@@ -113,6 +113,7 @@ func TestLockExamplesRunUnderRealSystemdAndCron(t *testing.T) {
 		run(`systemctl enable --now leasehold; leasehold status --kubeconfig admin.kubeconfig --wait 1m`)
 		checkService(t, run)
 		checkCronJob(t, run)
+		checkTimer(t, run)
 	})
 }
 
@@ -169,4 +170,23 @@ func checkCronJob(t *testing.T, run func(string, ...string) string) {
 	run("leasehold kubeconfig --user backup-host1 --force\n" + blocks[2].Text)
 	night()
 	assert.Empty(t, sh(t, "cat /var/mail/all"))
+}
+
+// checkTimer uses the client and the user of checkCronJob. Its dates are in the future, so that they sort after that job's key.
+func checkTimer(t *testing.T, run func(string, ...string) string) {
+	blocks := manual.Read(t, "/in/distributed-locks.md").Part("A systemd timer").Blocks()
+	require.Len(t, blocks, 3)
+	run(`cd /etc/systemd/system; printf %s "$1" >backup.service; printf %s "$2" >backup.timer
+		mkdir backup.timer.d; printf '[Timer]\nOnActiveSec=1ms\nAccuracySec=1ms\n' >backup.timer.d/now.conf`, blocks[0].Text, blocks[1].Text)
+	run(`cd /usr/local/bin; printf '#!/bin/sh\nexec /bin/date -f /etc/today "$@"\n' >date; chmod +x date
+		printf '#!/bin/sh\ndate +%%F >>/var/log/events\n' >backup; : >/var/log/events; echo 2099-01-01 >/etc/today`)
+
+	run(blocks[2].Text)
+	awaitText(t, "/var/log/events", "2099-01-01", 1)
+	assert.Contains(t, run("systemctl show -p TimersCalendar backup.timer"), "*-*-* 03:00:00")
+	run("systemctl stop backup.timer; systemctl start backup") // waits for the timer's run, if that has not finished
+
+	run("systemctl start backup") // as another host would on the same day
+	run("echo 2099-01-02 >/etc/today; systemctl start backup")
+	assert.Equal(t, "2099-01-01\n2099-01-02", sh(t, "cat /var/log/events"))
 }

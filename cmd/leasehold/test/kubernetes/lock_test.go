@@ -9,14 +9,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	authenticationv1 "k8s.io/api/authentication/v1"
-	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
-	"sigs.k8s.io/yaml"
-
-	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 )
 
 // TestLockWorksWithAKubeAPIServer runs the tests of leasehold lock against a kube-apiserver that keeps its Leases in etcd.
@@ -83,42 +76,4 @@ func (e *etcdMembers) leader(t *testing.T) *process {
 	}
 	require.FailNow(t, "etcd has no leader")
 	return nil
-}
-
-// lockInAPod gives a service account the role of docs/develop/distributed-locks.md, and puts its files where a kubelet does, in a mount namespace.
-func lockInAPod(t *testing.T, server *apiserver, authority string) {
-	unshare := []string{"--user", "--map-root-user", "--mount"}
-	if out, err := try(t, "unshare", append(unshare, "/bin/true")...); err != nil {
-		t.Skipf("no mount namespace: %v %s", err, out)
-	}
-	var role rbacv1.Role
-	block := manual.Read(t, "../../../../docs/develop/distributed-locks.md").Code("yaml", "")
-	require.NoError(t, yaml.UnmarshalStrict([]byte(block), &role))
-	namespace, name, create := server.namespace(t), metav1.ObjectMeta{Name: role.Name}, metav1.CreateOptions{}
-	_, err := server.RbacV1().Roles(namespace).Create(t.Context(), &role, create)
-	require.NoError(t, err)
-	_, err = server.RbacV1().RoleBindings(namespace).Create(t.Context(), &rbacv1.RoleBinding{
-		ObjectMeta: name, RoleRef: rbacv1.RoleRef{Kind: "Role", Name: role.Name}, Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Name: role.Name}},
-	}, create)
-	require.NoError(t, err)
-	_, err = server.CoreV1().ServiceAccounts(namespace).Create(t.Context(), &corev1.ServiceAccount{ObjectMeta: name}, create)
-	require.NoError(t, err)
-	token, err := server.CoreV1().ServiceAccounts(namespace).CreateToken(t.Context(), role.Name, &authenticationv1.TokenRequest{}, create)
-	require.NoError(t, err)
-
-	inPod := func(lease string) (string, error) {
-		return try(t, "unshare", append(unshare, "/bin/sh", "-ec", `export PATH=/usr/bin:/bin HOME=/none KUBERNETES_SERVICE_HOST=${0%:*} KUBERNETES_SERVICE_PORT=${0#*:}
-			mount -t tmpfs none /var/run; d=/var/run/secrets/kubernetes.io/serviceaccount; mkdir -p $d
-			printf %s "$1" > $d/token; printf %s "$2" > $d/namespace; cp "$3" $d/ca.crt
-			exec "$4" lock "$5" -- echo ran`,
-			strings.TrimPrefix(server.config.Host, "https://"), token.Status.Token, namespace, authority, programs["leasehold"], lease)...)
-	}
-	for range 2 { // a create, then an update
-		out, err := inPod(role.Name)
-		require.NoError(t, err, out)
-		require.Equal(t, "ran\n", out)
-	}
-	out, err := inPod("another")
-	require.ErrorContains(t, err, "exit status 125")
-	require.Contains(t, out, "forbidden")
 }
