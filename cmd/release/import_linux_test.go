@@ -22,8 +22,7 @@ func TestImportingLeaselockChangesNoVersion(t *testing.T) {
 	before := inModule(t, dir, versions)
 	require.Contains(t, before, "k8s.io/client-go v0.34.1")
 
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "move.go"), []byte("package main\n\nimport _ \""+leaselock+"\"\n"), 0o644))
-	inModule(t, dir, manual.Read(t, repository, "docs/develop/migrate-a-controller.md").Section("Add the leaselock module").Code("sh", ""))
+	addLeaselock(t, dir)
 
 	assert.Equal(t, before, inModule(t, dir, versions))
 	inModule(t, dir, "go build -o /dev/null . && go test -mod=mod "+leaselock)
@@ -31,6 +30,7 @@ func TestImportingLeaselockChangesNoVersion(t *testing.T) {
 
 func TestSeparateTestModuleLeavesAnOlderControllerAlone(t *testing.T) {
 	dir := oldController(t)
+	addLeaselock(t, dir) // the test module does not inherit the controller's replace directive
 	before := inModule(t, dir, "cat go.mod go.sum")
 	section := manual.Read(t, repository, "docs/develop/test-a-controller.md").Section("Create a separate test module")
 	steps := section.Blocks("sh")
@@ -42,6 +42,8 @@ func TestSeparateTestModuleLeavesAnOlderControllerAlone(t *testing.T) {
 	assert.Regexp(t, `(?m)^ok\s`, inModule(t, tests, steps[1].Text))
 
 	inModule(t, tests, "rm binary_test.go; cp ../testdata/import_test.go .")
+	example := section.Section("Import the controller's packages").Code("go", "")
+	require.NoError(t, os.WriteFile(filepath.Join(tests, "lead_test.go"), []byte(example), 0o644))
 	unraised := strings.Replace(steps[2].Text, "v0.25.3", "v0.22.4", 1)
 	assert.Contains(t, inModule(t, tests, "cp go.mod before; ("+unraised+") || true; mv before go.mod"), "missing method HasSyncedChecker")
 	assert.Regexp(t, `(?m)^ok\s`, inModule(t, tests, steps[2].Text))
@@ -60,6 +62,15 @@ func oldController(t *testing.T) string {
 	require.NoError(t, os.CopyFS(dir, os.DirFS("testdata/controller")))
 	inModule(t, dir, "go mod init example.org/controller; go mod edit -go 1.24.0 -require sigs.k8s.io/controller-runtime@v0.22.4; go mod tidy")
 	return dir
+}
+
+// addLeaselock makes the controller in dir import leaselock, in a package that its tests import too.
+func addLeaselock(t *testing.T, dir string) {
+	t.Helper()
+	source := "package operator\n\nimport _ \"" + leaselock + "\"\n"
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "internal", "operator", "lead.go"), []byte(source), 0o644))
+	page := manual.Read(t, repository, "docs/develop/leader-election.md")
+	inModule(t, dir, page.Section("Add the leaselock module").Code("sh", ""))
 }
 
 // inModule runs a script in dir, with the variable that the pages use.

@@ -2,7 +2,6 @@ package leaseholdtest_test
 
 import (
 	"context"
-	"os"
 	"runtime/pprof"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 	"github.com/leasehold/leasehold/cmd/leasehold/leaseholdtest"
 )
 
@@ -54,13 +54,14 @@ func TestNoGoroutineOutlivesATestThatLeavesHooksInForce(t *testing.T) {
 	assert.EventuallyWithT(t, func(t *assert.CollectT) { assert.NotContains(t, goroutines(), label) }, 30*time.Second, 10*time.Millisecond)
 }
 
-func TestPageShowsTheExample(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/develop/test-a-controller.md")
-	require.NoError(t, err)
-	example, err := os.ReadFile("example_test.go")
-	require.NoError(t, err)
-	code := string(example)[strings.Index(string(example), "import ("):]
-	assert.Contains(t, string(page), code)
+// Go ignores the replace directives of a dependency, so the guide must name each unpublished module. Package release runs the guide, but
+// not in short mode.
+func TestPageReplacesEachUnpublishedModule(t *testing.T) {
+	page := manual.Read(t, "../../../docs/develop/test-a-controller.md")
+	steps := page.Section("Create a separate test module").Code("sh", "")
+	for _, dir := range []string{"", "/cmd/leasehold/leaselock"} {
+		assert.Contains(t, steps, `-replace "github.com/leasehold/leasehold`+dir+`=$LEASEHOLD`+dir+`"`)
+	}
 }
 
 // BenchmarkStart measures a start and the first write.
