@@ -72,7 +72,10 @@ func TestALiveHoldersLeaseIsNeitherFreedNorShortened(t *testing.T) {
 		{"a release", `{` + noMark + `,"spec":{"holderIdentity":"","renewTime":` + later + `}}`, false, true},
 		{"a takeover by a host whose clock is behind", `{"metadata":{"annotations":{"leasehold/stops-in-time":"host2"}},
 			"spec":{"holderIdentity":"host2","leaseTransitions":4,"acquireTime":` + earlier + `,"renewTime":` + earlier + `}}`, false, true},
+		{"a takeover by client-go", `{"spec":{"holderIdentity":"other","leaseTransitions":4,"acquireTime":` + later + `,"renewTime":` + later + `}}`, false, true},
 
+		{"a placeholder that would end the protection", `{"spec":{"holderIdentity":"admin"}}`, false, false},
+		{"the release of another term", `{` + noMark + `,"spec":{"holderIdentity":"","acquireTime":` + later + `,"renewTime":` + later + `}}`, false, false},
 		{"no holder", `{"spec":{"holderIdentity":null}}`, false, false},
 		{"no holder and no mark", `{` + noMark + `,"spec":{"holderIdentity":null}}`, false, false},
 		{"no mark", `{` + noMark + `}`, false, false},

@@ -22,8 +22,10 @@ import (
 
 const (
 	// retryPause is what the pause grows by with each failure.
-	retryPause     = 100 * time.Millisecond
+	retryPause = 100 * time.Millisecond
+	// A release is retried for releaseTimeout. Its last attempt ends after longestRelease, well within a Pod's default grace period.
 	releaseTimeout = 5 * time.Second
+	longestRelease = 15 * time.Second
 )
 
 // finished holds the identities of this process's calls of Lead that do no work any more, but may still be named in a Lease. It is
@@ -119,9 +121,9 @@ func (c *candidate) release(result *lastrun.Run, deadline time.Time) {
 		}
 		return election.Release(next, c.identity, time.Now())
 	}
-	ctx, cancel := context.WithDeadline(c.background, deadline)
+	ctx, cancel := context.WithTimeout(c.background, shorter(time.Until(deadline), longestRelease))
 	defer cancel()
-	retrying, cancel := context.WithTimeout(ctx, releaseTimeout) // an attempt on a slow server may take longer
+	retrying, cancel := context.WithTimeout(ctx, releaseTimeout)
 	defer cancel()
 	taken := false
 	err := persist(retrying, func() error {

@@ -45,8 +45,8 @@ var refused = regexp.MustCompile(`^http2: Transport: cannot retry err \[` +
 //   - While clients are active, the kubeconfig and the files that it references are reloaded within seconds of a change. The previous
 //     configuration stays in use, and an error is logged, if the new one does not work, lacks a permission for Leases that is in use, shares
 //     no CA with it, or shares no node with it.
-//   - A write by client-go's elector fails if it succeeds so late that a leader with the default timings could outlive its Lease: after
-//     1.5 to 2.5 s with a LeaseDuration of 15 s. With 25 s, no write fails for that reason.
+//   - A write by client-go's elector fails if it succeeds so late that a leader with the default timings could outlive its Lease: 1.5 to 2.5 s
+//     after the start of the renewal, with a LeaseDuration of 15 s. With 25 s, no write fails for that reason.
 //
 // All clients created from the returned config share one connection. You may set fields such as Timeout, QPS and WrapTransport. Do not
 // change Transport, Host, Dial, Proxy, or the TLS and authentication fields, because Transport contains the servers and credentials.
@@ -77,6 +77,7 @@ type failover struct {
 	path, host string
 	dialer     *dialer
 	uses       uses
+	lateWrites lateWrites
 
 	mu        sync.Mutex // guards the fields below
 	cluster   *cluster
@@ -113,13 +114,7 @@ func (f *failover) RoundTrip(request *http.Request) (*http.Response, error) {
 	byClientGo := sentByClientGo()
 	f.uses.note(request, byClientGo || request.Context().Value(leadKey{}) != nil)
 	if byClientGo {
-		if deadline, limited := renewalDeadline(body); limited {
-			response, err := f.sendToAny(request, body)
-			if err != nil {
-				return nil, err
-			}
-			return inTime(response, deadline)
-		}
+		return f.sendForElector(request, body)
 	}
 	return f.sendToAny(request, body)
 }

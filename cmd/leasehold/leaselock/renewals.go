@@ -8,6 +8,7 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"sync"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -27,6 +28,9 @@ const (
 	workAfterResponse = 2*time.Second + 10*time.Second + time.Second/2
 )
 
+var errLate = fmt.Errorf("the write succeeded too late for the leader to stop before its Lease expires; if this recurs, set LeaseDuration to 25 s: %w",
+	os.ErrDeadlineExceeded)
+
 // sentByClientGo reports whether the caller runs on behalf of client-go's elector. Only the stack can tell: another program's update of a
 // Lease can have the same headers and body.
 func sentByClientGo() bool {
@@ -42,34 +46,85 @@ func sentByClientGo() bool {
 	}
 }
 
-// renewalDeadline returns by when an elector must have the response to a request with this body, and false if there is no limit. It counts
-// from the whole second of the renewTime, because a standby does not see a second write within one second.
-func renewalDeadline(body []byte) (time.Time, bool) {
-	object, _, _ := scheme.Codecs.UniversalDeserializer().Decode(body, nil, nil) // nil for a read
-	lease, ok := object.(*coordinationv1.Lease)
-	if !ok || election.Holder(lease) == "" || lease.Spec.RenewTime == nil || lease.Spec.LeaseDurationSeconds == nil {
-		return time.Time{}, false
+// sendForElector sends a request of client-go's elector.
+func (f *failover) sendForElector(request *http.Request, body []byte) (*http.Response, error) {
+	claim, limited := claimOf(body)
+	if limited && f.lateWrites.yields(claim) {
+		return nil, fmt.Errorf("leaving the Lease to other replicas for a while: %w", errLate)
 	}
-	duration := time.Duration(*lease.Spec.LeaseDurationSeconds) * time.Second
-	age := longer(time.Since(lease.Spec.RenewTime.Truncate(time.Second)), 0)
-	return now().Add(duration - workAfterResponse - age), duration >= defaultLeaseDuration
-}
-
-// inTime returns a successful response only if all of it has arrived by the deadline.
-func inTime(response *http.Response, deadline time.Time) (*http.Response, error) {
-	if response.StatusCode/100 != 2 {
-		return response, nil
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
+	response, err := f.sendToAny(request, body)
 	if err != nil {
 		return nil, err
 	}
-	if now().After(deadline) {
-		return nil, fmt.Errorf("the write succeeded too late for the leader to stop before its Lease expires; if this recurs, set LeaseDuration to 25 s: %w",
-			os.ErrDeadlineExceeded)
+	response.Header.Del("Retry-After") // client-go 0.26 would wait for it beyond RenewDeadline; the elector retries by itself
+	if !limited || response.StatusCode/100 != 2 {
+		return response, nil
+	}
+	defer response.Body.Close()
+	whole, err := io.ReadAll(response.Body)
+	if err != nil {
+		return nil, err
+	}
+	late := now().After(claim.deadline)
+	if f.lateWrites.note(claim, late); late {
+		return nil, errLate
 	}
 	complete := *response
-	complete.Body = io.NopCloser(bytes.NewReader(body))
+	complete.Body = io.NopCloser(bytes.NewReader(whole))
 	return &complete, nil
+}
+
+// claim is an acquisition or a renewal.
+type claim struct {
+	key      string // the Lease and its holder
+	duration time.Duration
+	deadline time.Time // for the response; compare with now
+}
+
+// claimOf returns false for a read, a release, and a duration that is not checked. The deadline counts from the whole second of the
+// renewTime, because a standby does not see a second write within one second.
+func claimOf(body []byte) (claim, bool) {
+	object, _, _ := scheme.Codecs.UniversalDeserializer().Decode(body, nil, nil) // nil for a read
+	lease, ok := object.(*coordinationv1.Lease)
+	if !ok || election.Holder(lease) == "" || lease.Spec.RenewTime == nil || lease.Spec.LeaseDurationSeconds == nil {
+		return claim{}, false
+	}
+	duration := time.Duration(*lease.Spec.LeaseDurationSeconds) * time.Second
+	age := longer(time.Since(lease.Spec.RenewTime.Truncate(time.Second)), 0)
+	key := lease.Namespace + "/" + lease.Name + "/" + election.Holder(lease)
+	return claim{key, duration, now().Add(duration - workAfterResponse - age)}, duration >= defaultLeaseDuration
+}
+
+// lateWrites keeps an elector whose writes are all late from holding the Lease without ever leading. Once they have been late for so long
+// that it cannot be the leader, it writes nothing for two durations, in which any standby takes over.
+type lateWrites struct {
+	mu   sync.Mutex         // guards runs
+	runs map[string]lateRun // by claim.key, while the last successful write was late
+}
+
+// lateRun is a series of late writes, without a gap of a duration.
+type lateRun struct{ first, last time.Time }
+
+func (l *lateWrites) note(c claim, late bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !late {
+		delete(l.runs, c.key)
+		return
+	}
+	run, known := l.runs[c.key]
+	if !known || time.Since(run.last) > c.duration {
+		run.first = time.Now()
+	}
+	if l.runs == nil {
+		l.runs = map[string]lateRun{}
+	}
+	l.runs[c.key] = lateRun{run.first, time.Now()}
+}
+
+func (l *lateWrites) yields(c claim) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	run := l.runs[c.key]
+	return run.last.Sub(run.first) > workAfterResponse && time.Since(run.last) < 2*c.duration
 }

@@ -28,7 +28,10 @@ import (
 type slowServer struct {
 	delay       func(write int) time.Duration // of the response to a write
 	cutAt       time.Time                     // from then on, no request arrives
+	retryAfter  string                        // if set, from cutAt on requests get 429 instead
 	writes      int
+	longestGap  time.Duration // between two writes
+	failover    *failover
 	body        []byte
 	contentType string
 	lease       *coordinationv1.Lease
@@ -39,6 +42,9 @@ func (s *slowServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	var delay time.Duration
 	switch {
 	case !s.cutAt.IsZero() && time.Now().After(s.cutAt):
+		if s.retryAfter != "" {
+			return &http.Response{StatusCode: http.StatusTooManyRequests, Header: http.Header{"Retry-After": {s.retryAfter}}, Body: http.NoBody}, nil
+		}
 		delay = time.Hour
 	case r.Method != http.MethodGet:
 		s.body, _ = io.ReadAll(r.Body) // from memory
@@ -48,13 +54,16 @@ func (s *slowServer) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		next := object.(*coordinationv1.Lease)
+		if s.lease != nil {
+			s.longestGap = longer(s.longestGap, time.Since(s.changed))
+		}
 		if s.lease == nil || s.lease.Spec.RenewTime.Unix() != next.Spec.RenewTime.Unix() {
 			s.changed = time.Now()
 		}
 		s.lease, s.writes = next, s.writes+1
 		delay = s.delay(s.writes)
 	case s.lease == nil:
-		return &http.Response{StatusCode: http.StatusNotFound, Body: http.NoBody}, nil
+		return &http.Response{StatusCode: http.StatusNotFound, Header: http.Header{}, Body: http.NoBody}, nil
 	}
 	select {
 	case <-r.Context().Done():
@@ -67,6 +76,7 @@ func (s *slowServer) RoundTrip(r *http.Request) (*http.Response, error) {
 // client is one of LoadConfig, with a connection to s that never ends.
 func (s *slowServer) client() *coordination.CoordinationV1Client {
 	f := &failover{host: "node", reloadAt: time.Now().Add(forever)}
+	s.failover = f
 	connect := func() *connection {
 		return &connection{server: &server{url: &url.URL{Host: "node"}}, authenticated: s, base: &http.Transport{}, status: http.StatusOK}
 	}
@@ -122,7 +132,7 @@ func TestClientGoWithItsDefaultTimingsStopsBeforeItsLeaseExpires(t *testing.T) {
 }
 
 func TestClientGoKeepsItsLeaseOnASlowServerIfItsDurationAllows(t *testing.T) {
-	for duration, delay := range map[time.Duration]time.Duration{15 * time.Second: 1400 * time.Millisecond, 25 * time.Second: 4900 * time.Millisecond} {
+	for duration, delay := range map[time.Duration]time.Duration{12 * time.Second: 3 * time.Second, 15 * time.Second: 1400 * time.Millisecond, 25 * time.Second: 4900 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 			defer cancel()
@@ -131,6 +141,51 @@ func TestClientGoKeepsItsLeaseOnASlowServerIfItsDurationAllows(t *testing.T) {
 			assert.Error(t, ctx.Err(), "the elector has lost its Lease of %v", duration)
 		})
 	}
+}
+
+// The acquisition takes 0.9 s, so a standby does not see the first renewal.
+func TestClientGoGetsNoTimeForARenewalInTheSameSecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &slowServer{}
+		s.delay = func(write int) time.Duration {
+			if write == 1 {
+				return 900 * time.Millisecond
+			}
+			s.cutAt = time.Now()
+			return 2400 * time.Millisecond
+		}
+		require.True(t, s.elect(t.Context(), 15*time.Second))
+		assert.Less(t, time.Since(s.changed), 15*time.Second, "in simulated time")
+	})
+}
+
+func TestRetryAfterDoesNotKeepClientGoBeyondItsRenewDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &slowServer{delay: func(int) time.Duration { return 0 }, cutAt: time.Now().Add(time.Minute), retryAfter: "8"}
+		require.True(t, s.elect(t.Context(), 15*time.Second))
+		assert.Less(t, time.Since(s.changed), 15*time.Second, "in simulated time")
+	})
+}
+
+func TestAnElectorWhoseWritesAreAllLateLetsTheLeaseExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+		defer cancel()
+		recovers := time.Now().Add(2 * time.Minute)
+		s := &slowServer{delay: func(int) time.Duration { return shorter(time.Until(recovers), 3*time.Second) }}
+		assert.True(t, s.elect(ctx, 15*time.Second), "it leads once the server is fast")
+		assert.Greater(t, s.longestGap, 15*time.Second*3/2+longestPoll)
+	})
+}
+
+func TestAStandbyOfClientGoNeedsThePermissionToUpdate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		s := &slowServer{cutAt: time.Now().Add(-time.Second), retryAfter: "1"}
+		require.False(t, s.elect(ctx, 15*time.Second))
+		assert.Contains(t, s.failover.uses.last, use{method: http.MethodPut, path: "/apis/coordination.k8s.io/v1/namespaces/ns/leases/lock"})
+	})
 }
 
 func TestOtherWritesOfALeaseMayBeSlow(t *testing.T) {

@@ -37,7 +37,12 @@ func CheckDelete(current *coordinationv1.Lease, now time.Time) error {
 // CheckUpdate returns an error if next would let a contender start before the protected holder of current has stopped. whole means that
 // the client has sent all of next, as electors do; a patch is never an elector's.
 func CheckUpdate(next, current *coordinationv1.Lease, whole bool, now time.Time) error {
-	if !protected(current, now) || whole && byElector(next, current) || keepsProtection(next, current, now) {
+	switch {
+	case !protected(current, now), whole && byElector(next, current):
+		return nil
+	case lastsAsLong(next, current) && protected(next, now) && mark(next) == mark(current):
+		return nil
+	case lastsAsLong(next, current) && whole && isTakeover(next, current): // client-go's, which can come a second early
 		return nil
 	}
 	return CheckDelete(current, now)
@@ -56,12 +61,17 @@ func running(lease *coordinationv1.Lease, now time.Time) bool {
 	return expires && end.After(now) && end.Sub(now) <= 2*duration(lease)
 }
 
-// keepsProtection reports whether next makes contenders wait at least as long as current does.
-func keepsProtection(next, current *coordinationv1.Lease, now time.Time) bool {
+// lastsAsLong reports whether next makes contenders wait at least as long as current does.
+func lastsAsLong(next, current *coordinationv1.Lease) bool {
 	nextEnd, _ := End(&next.Spec)
 	currentEnd, _ := End(&current.Spec)
-	return holder(next) != "" && mark(next) == mark(current) && running(next, now) &&
-		duration(next) >= duration(current) && !nextEnd.Before(currentEnd)
+	return duration(next) >= duration(current) && !nextEnd.Before(currentEnd)
+}
+
+// isTakeover reports whether next begins the term of another holder.
+func isTakeover(next, current *coordinationv1.Lease) bool {
+	return holder(next) != "" && holder(next) != holder(current) && !next.Spec.RenewTime.Equal(current.Spec.RenewTime) &&
+		ptr.Deref(next.Spec.LeaseTransitions, -1) > ptr.Deref(current.Spec.LeaseTransitions, -1)
 }
 
 // byElector reports whether next is a renewal, a release or a takeover by lock or Lead. They wait by their own clocks, so they are not
@@ -78,7 +88,7 @@ func byElector(next, current *coordinationv1.Lease) bool {
 	case holder(current): // its clock may have been set back, or it undoes an edit that made the duration longer
 		return sameTerm && (later || mark(next) == mark(current) && duration(next) >= duration(current))
 	}
-	return mark(next) == holder(next) && ptr.Deref(next.Spec.LeaseTransitions, -1) > ptr.Deref(current.Spec.LeaseTransitions, -1)
+	return mark(next) == holder(next) && isTakeover(next, current)
 }
 
 func mark(lease *coordinationv1.Lease) string { return lease.Annotations[MarkAnnotation] }

@@ -97,6 +97,20 @@ func Example_release() {
 	// Output: 5s
 }
 
+// A waiter that has missed a release sees the handover even if the next holder's clock is behind.
+func ExampleRenew() {
+	behind := func(change edit) edit {
+		return func(lease *coordinationv1.Lease, wall time.Time) { change(lease, wall.Add(-30*second)) }
+	}
+	renew := func(lease *coordinationv1.Lease, wall time.Time) { Renew(lease, "b", time.Minute, wall) }
+	s := newStory(Forever).at(0, acquire("a", time.Minute)).at(second, release, behind(acquire("b", time.Minute)))
+	fmt.Println(s.at(3*second, behind(renew)).Last().Spec.RenewTime.Sub(midnight).Round(second))
+	fmt.Println(s.at(4*second, behind(release)).FreeAt())
+	// Output:
+	// 2s
+	// 4s
+}
+
 // A change without a later renewTime never shortens the wait.
 func Example_edit() {
 	for _, edits := range [][]edit{{holder(""), unmark}, {seconds(1)}, {holder("evicted"), seconds(1)}, {remove}} {

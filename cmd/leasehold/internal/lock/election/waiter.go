@@ -181,7 +181,7 @@ func (w *Waiter) Acquire(now time.Duration, wall time.Time) *coordinationv1.Leas
 	next := w.last.DeepCopy()
 	if held := Renew(next, w.Identity, w.Duration, wall); !held {
 		count := int32((transitions(next) + 1) & math.MaxInt32)
-		next.Spec.AcquireTime, next.Spec.LeaseTransitions = next.Spec.RenewTime, &count
+		next.Spec.AcquireTime, next.Spec.LeaseTransitions = stored(wall), &count
 		w.turns.acquired, w.turns.acquiredAt = *next.Spec.AcquireTime, now
 	}
 	return next

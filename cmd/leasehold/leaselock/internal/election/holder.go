@@ -13,19 +13,29 @@ import (
 // another client that clears or replaces the holder.
 const MarkKey = "leasehold/stops-in-time"
 
-// Renew makes next a renewal by identity, and reports whether identity was its holder. client-go sees a renewal only by a new renewTime.
+// Renew makes next a renewal by identity, and reports whether identity was its holder.
+//
+// Its renewTime is later than the stored one even if this host's clock is behind, because only that proves a handover to a waiter that has
+// missed the release. A time that is more than a duration ahead is dropped instead, so that one wrong clock does not affect all later holders.
 func Renew(next *coordinationv1.Lease, identity string, duration time.Duration, wall time.Time) (held bool) {
 	held = Holder(next) == identity
-	seconds := int32(duration / time.Second)
+	renewed, seconds := stored(wall), int32(duration/time.Second)
+	if last := next.Spec.RenewTime; !later(renewed, last) && last.Sub(wall) <= storedDuration(next) {
+		step := time.Microsecond
+		if held { // client-go sees a renewal only by another second
+			step = time.Second
+		}
+		renewed = stored(last.Add(step))
+	}
 	next.Spec.HolderIdentity = &identity
-	next.Spec.RenewTime = stored(wall)
+	next.Spec.RenewTime = renewed
 	next.Spec.LeaseDurationSeconds = &seconds
 	metav1.SetMetaDataAnnotation(&next.ObjectMeta, MarkKey, identity)
 	return held
 }
 
 // Release makes next a release by identity, whose work must have ended. It reports whether that may be written: if identity is the holder,
-// or if another client has cleared it. The release has a later renewTime even if the clock was set back, because that is what proves it.
+// or if another client has cleared it. Its renewTime is later than the stored one whatever the clock says, because that is what proves it.
 func Release(next *coordinationv1.Lease, identity string, wall time.Time) (ours bool) {
 	ours = claimant(next) == identity
 	released := stored(wall)
