@@ -110,7 +110,7 @@ func TestALiveHoldersLeaseIsDeletedOnlyByForce(t *testing.T) {
 		assert.Regexp(t, `host1.*evicted.*--force`, got.body, path)
 	}
 	require.Equal(t, http.StatusOK, h.change("PATCH", evictionBody).StatusCode)
-	assert.Regexp(t, `host1.*has been evicted; wait until 2.*--force`, d.do(t, "DELETE", jobPath, "").body)
+	assert.Regexp(t, `host1.*has been evicted.*ends at 2.*--force`, d.do(t, "DELETE", jobPath, "").body)
 	assert.Equal(t, http.StatusOK, d.do(t, "DELETE", jobPath, `{"gracePeriodSeconds":0}`).StatusCode)
 }
 

@@ -100,7 +100,7 @@ func describeCommands(page *strings.Builder, parent *cobra.Command) {
 			page.WriteString("\n| Flag | Default | Description |\n|---|---|---|\n")
 		}
 		command.LocalFlags().VisitAll(func(flag *pflag.Flag) {
-			if flag.Hidden {
+			if flag.Hidden || flag.Name == "help" {
 				return
 			}
 			name := "`--" + flag.Name + "`"

@@ -26,12 +26,14 @@ func CheckDelete(current *coordinationv1.Lease, now time.Time) error {
 		return nil
 	}
 	end, _ := End(&current.Spec)
-	remedy := fmt.Sprintf("Stop the holder, or take the Lease from it safely by changing only spec.holderIdentity to %q", Placeholder)
+	remedy := fmt.Sprintf(`To take the Lease from it safely, evict it (kubectl -n %s patch lease %s -p '{"spec":{"holderIdentity":%q}}')`,
+		current.Namespace, current.Name, Placeholder)
 	if holder(current) == Placeholder {
-		remedy = "It has been evicted; wait until " + end.UTC().Add(time.Second).Format(time.RFC3339)
+		remedy = "It has been evicted"
 	}
 	return fmt.Errorf("its holder %.300q may still be running, so deleting, freeing or shortening the Lease could start a second one. %s. "+
-		"To delete the Lease anyway, use kubectl delete --force", mark(current), remedy)
+		"Without renewals, this protection ends at %s. To delete the Lease anyway, use kubectl delete --force",
+		mark(current), remedy, end.UTC().Add(time.Second).Format(time.RFC3339))
 }
 
 // CheckUpdate returns an error if next would let a contender start before the protected holder of current has stopped. whole means that

@@ -39,9 +39,10 @@ uses, the output also shows the host, time and exit status of the last command
 run under that lock.
 
 The command works with Leasehold and with any Kubernetes cluster, and needs only
-permission to list and watch Leases. For one NAME, get can replace list. In a Pod
-without a kubeconfig, it uses the service account. It lists all namespaces by
-default. The exit status is 0 if the Leases could be read, whatever their state.`,
+permission to list and watch Leases. For one NAME, get can replace list. In a
+Pod without a kubeconfig, it uses the service account. It lists all namespaces
+by default. The exit status is 0 if the Leases could be read, whatever their
+state.`,
 		Example: `  # List the Leases in all namespaces, starting with those about to expire
   leasehold leases
 

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/leasehold/leasehold/cmd/internal/kubeflags"
 	"github.com/leasehold/leasehold/cmd/internal/leasename"
@@ -93,6 +94,9 @@ func Command() *cobra.Command {
 		Long:    long,
 		Example: example,
 		Args: func(cmd *cobra.Command, args []string) error {
+			if o.once == "--" { // as from an empty variable without quotes
+				return errors.New("--once: the key is missing")
+			}
 			if cmd.ArgsLenAtDash() != 1 || len(args) < 2 {
 				return errors.New("expected the Lease name, then --, then the command: leasehold lock NAME -- COMMAND")
 			}
@@ -135,7 +139,22 @@ func Command() *cobra.Command {
 		"key that identifies this run, such as today's date. The command is skipped if it already ran with this key (even if it failed). If this key sorts before the previous run's key, lock fails")
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "print only warnings and errors")
 	flags.StringVarP(&o.namespace, "namespace", "n", "", "namespace of the Lease (default the kubeconfig context's namespace, or \"default\")")
+	command.InitDefaultHelpFlag()
+	flags.Lookup("help").Value = ownHelp{flags.Lookup("help").Value, flags}
 	return command
+}
+
+// ownHelp ignores a -h that follows a command without --, as in "lock NAME df -h". The help would exit with 0, although nothing has run.
+type ownHelp struct {
+	pflag.Value
+	flags *pflag.FlagSet
+}
+
+func (h ownHelp) Set(value string) error {
+	if h.flags.NArg() > 1 {
+		return nil
+	}
+	return h.Value.Set(value)
 }
 
 func (o options) validate(hasKey bool) error {
