@@ -111,8 +111,9 @@ func (f *failover) RoundTrip(request *http.Request) (*http.Response, error) {
 	if !isForLeases(request.URL.Path) {
 		return f.sendToAny(request, body)
 	}
-	byClientGo := sentByClientGo()
-	f.uses.note(request, byClientGo || request.Context().Value(leadKey{}) != nil)
+	byLead := request.Context().Value(leadKey{}) != nil
+	byClientGo := !byLead && sentByClientGo()
+	f.uses.note(request, byLead || byClientGo)
 	if byClientGo {
 		return f.sendForElector(request, body)
 	}

@@ -106,7 +106,8 @@ func (l *leaseClient) request(ctx context.Context, timeout time.Duration, send f
 	done := make(chan error, 1)
 	go func() {
 		var err error
-		if lease, err = send(ctx); err != nil && *asked > 0 {
+		lease, err = send(ctx)
+		if err != nil && *asked > 0 {
 			err = retryAfterError{err, *asked}
 		}
 		done <- err

@@ -21,10 +21,11 @@ type uses struct {
 // use is the part of a request that a server authorizes.
 type use struct{ method, path, query string }
 
-// note records a request for Leases. An elector needs to read and update, even if it has only been a standby so far. Creates are left
-// out, because Leasehold authorizes them by the name in their body.
+// note records a request for Leases. An elector needs to read and update, even if it has only been a standby so far.
+//
+// It leaves out the requests that cannot be probed without a body: Leasehold authorizes a create by the name in it, and a delete would take effect.
 func (u *uses) note(request *http.Request, byElector bool) {
-	if request.Method == http.MethodPost || request.Context().Value(optionalKey{}) != nil {
+	if request.Method == http.MethodPost || request.Method == http.MethodDelete || request.Context().Value(optionalKey{}) != nil {
 		return
 	}
 	if byElector {
@@ -32,15 +33,13 @@ func (u *uses) note(request *http.Request, byElector bool) {
 		u.add(use{method: http.MethodPut, path: request.URL.Path})
 		return
 	}
-	query := url.Values{}
+	sent, query := request.URL.Query(), url.Values{}
 	for _, key := range []string{"watch", "fieldSelector"} {
-		if value := request.URL.Query().Get(key); value != "" {
+		if value := sent.Get(key); value != "" {
 			query.Set(key, value)
 		}
 	}
-	if request.Method != http.MethodDelete { // a probe must be unable to change anything, even on a server that ignores dryRun
-		u.add(use{request.Method, request.URL.Path, query.Encode()})
-	}
+	u.add(use{request.Method, request.URL.Path, query.Encode()})
 }
 
 func (u *uses) add(next use) {
@@ -52,7 +51,8 @@ func (u *uses) add(next use) {
 			kept = append(kept, earlier)
 		}
 	}
-	if u.last = append(kept, next); len(u.last) > mostUses {
+	u.last = append(kept, next)
+	if len(u.last) > mostUses {
 		u.last = u.last[1:]
 	}
 }

@@ -66,12 +66,12 @@ func (f *failover) sendForElector(request *http.Request, body []byte) (*http.Res
 		return nil, err
 	}
 	late := now().After(claim.deadline)
-	if f.lateWrites.note(claim, late); late {
+	f.lateWrites.note(claim, late)
+	if late {
 		return nil, errLate
 	}
-	complete := *response
-	complete.Body = io.NopCloser(bytes.NewReader(whole))
-	return &complete, nil
+	response.Body = io.NopCloser(bytes.NewReader(whole))
+	return response, nil
 }
 
 // claim is an acquisition or a renewal.

@@ -11,14 +11,8 @@ import (
 // A contender that starts after a Lease was deleted, freed or shortened cannot know that its holder still works. So the server protects
 // the holders of leasehold lock and leaselock.Lead. These are the only rules of this package that kube-apiserver does not have.
 
-const (
-	// MarkAnnotation names a holder that uses leasehold lock or leaselock.Lead, until its release. No Kubernetes client sets it.
-	MarkAnnotation = "leasehold/stops-in-time"
-	// OnceAnnotation holds the key of the last run that leasehold lock --once has started.
-	OnceAnnotation = "leasehold/once"
-	// Placeholder is the holder to which the documented eviction gives a Lease.
-	Placeholder = "evicted"
-)
+// Placeholder is the holder to which docs/operations/lease-history.md gives the Lease of a stuck one.
+const Placeholder = "evicted"
 
 // CheckDelete returns an error if current has a protected holder.
 func CheckDelete(current *coordinationv1.Lease, now time.Time) error {

@@ -177,7 +177,7 @@ func (r row) outage() bool { return r.monitor == leaseapi.MonitorHolder && r.vac
 func (r row) doubt() string {
 	switch {
 	case r.vacant():
-	case r.holder == placeholder:
+	case r.holder == leaseapi.Placeholder:
 		return "was taken from its holder by a manual eviction; the former holder may still be running, so other clients wait until the Lease expires"
 	case r.expires().IsZero() && r.duration > 0:
 		return "has no renewal time, so it shows as held even if its holder has died; a waiting client takes it after its duration"

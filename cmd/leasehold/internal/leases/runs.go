@@ -10,12 +10,8 @@ import (
 	leaseapi "github.com/leasehold/leasehold/httpapi/kinds/lease"
 )
 
-const (
-	// recentFailure is how long a failed run is reported although the Lease is held again, as it mostly is in a crash loop.
-	recentFailure = 10 * time.Minute
-	// placeholder is the holder to which docs/operations/lease-history.md gives the Lease of a stuck one.
-	placeholder = leaseapi.Placeholder
-)
+// recentFailure is how long a failed run is reported although the Lease is held again, as it mostly is in a crash loop.
+const recentFailure = 10 * time.Minute
 
 // lastRunIsLatest reports whether the Lease has a record, and nobody has acquired it since.
 func (l *lease) lastRunIsLatest() bool {
@@ -99,7 +95,7 @@ func runs(rows []row) string {
 		}
 		switch {
 		case !recorded || r.since.IsZero() || r.lastRunIsLatest():
-		case r.holder == placeholder:
+		case r.holder == leaseapi.Placeholder:
 			field("Last run", "started %s, and was evicted from the Lease before it recorded a result", stamp(r.since))
 		case r.rank == free:
 			field("Last run", "released the Lease at %s, and recorded no result", stamp(r.renewed))

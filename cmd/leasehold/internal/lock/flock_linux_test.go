@@ -71,11 +71,16 @@ var inProse = map[string]string{
 func TestTheReferenceListsEachDifferenceFromFlock(t *testing.T) {
 	skip.Slow(t)
 	events := manual.Read(t, "../../../../docs/reference/lock.md").Section("Events and exit codes").Text
+	tested := map[string]bool{"Event": true, "Renewals fail": true, "The Lease was deleted, or has another holder": true} // flock has no such events
 	for name, j := range jobs {
 		if j.difference != "" {
+			tested[j.difference] = true
 			assert.Contains(t, events, cmp.Or(inProse[j.difference], "\n| "+j.difference+" |"), name)
 		}
 		assert.Equal(t, j.difference != "", j.warning != "" || j.difference != "" && j.lock != j.want, name)
+	}
+	for _, row := range regexp.MustCompile(`(?m)^\| (.+?) \|`).FindAllStringSubmatch(events, -1) {
+		assert.True(t, tested[row[1]], "no job tests the row %q", row[1])
 	}
 }
 
