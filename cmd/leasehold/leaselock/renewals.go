@@ -56,7 +56,9 @@ func (f *failover) sendForElector(request *http.Request, body []byte) (*http.Res
 	if err != nil {
 		return nil, err
 	}
-	response.Header.Del("Retry-After") // client-go 0.26 would wait for it beyond RenewDeadline; the elector retries by itself
+	if end, ok := request.Context().Deadline(); ok && retryAfter(response) >= time.Until(end) {
+		response.Header.Del("Retry-After") // client-go 0.26 would wait for it beyond RenewDeadline
+	}
 	if !limited || response.StatusCode/100 != 2 {
 		return response, nil
 	}
@@ -81,6 +83,9 @@ type claim struct {
 	deadline time.Time // for the response; compare with now
 }
 
+// expiry returns the time without a write after which any standby has taken over.
+func (c claim) expiry() time.Duration { return 2 * c.duration }
+
 // claimOf returns false for a read, a release, and a duration that is not checked. The deadline counts from the whole second of the
 // renewTime, because a standby does not see a second write within one second.
 func claimOf(body []byte) (claim, bool) {
@@ -96,13 +101,13 @@ func claimOf(body []byte) (claim, bool) {
 }
 
 // lateWrites keeps an elector whose writes are all late from holding the Lease without ever leading. Once they have been late for so long
-// that it cannot be the leader, it writes nothing for two durations, in which any standby takes over.
+// that it cannot be the leader, it writes nothing until the Lease has expired.
 type lateWrites struct {
 	mu   sync.Mutex         // guards runs
 	runs map[string]lateRun // by claim.key, while the last successful write was late
 }
 
-// lateRun is a series of late writes, without a gap of a duration.
+// lateRun is a series of late writes, between which the Lease has not expired.
 type lateRun struct{ first, last time.Time }
 
 func (l *lateWrites) note(c claim, late bool) {
@@ -112,8 +117,8 @@ func (l *lateWrites) note(c claim, late bool) {
 		delete(l.runs, c.key)
 		return
 	}
-	run, known := l.runs[c.key]
-	if !known || time.Since(run.last) > c.duration {
+	run := l.runs[c.key]
+	if time.Since(run.last) >= c.expiry() {
 		run.first = time.Now()
 	}
 	if l.runs == nil {
@@ -126,5 +131,5 @@ func (l *lateWrites) yields(c claim) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	run := l.runs[c.key]
-	return run.last.Sub(run.first) > workAfterResponse && time.Since(run.last) < 2*c.duration
+	return run.last.Sub(run.first) > workAfterResponse && time.Since(run.last) < c.expiry()
 }

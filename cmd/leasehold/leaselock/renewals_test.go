@@ -29,6 +29,8 @@ type slowServer struct {
 	delay       func(write int) time.Duration // of the response to a write
 	cutAt       time.Time                     // from then on, no request arrives
 	retryAfter  string                        // if set, from cutAt on requests get 429 instead
+	busy        func(request int) bool        // whether it gets 429 with Retry-After: 1; may be nil
+	requests    int
 	writes      int
 	longestGap  time.Duration // between two writes
 	failover    *failover
@@ -40,10 +42,13 @@ type slowServer struct {
 
 func (s *slowServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	var delay time.Duration
+	s.requests++
 	switch {
+	case s.busy != nil && s.busy(s.requests):
+		return tooManyRequests("1"), nil
 	case !s.cutAt.IsZero() && time.Now().After(s.cutAt):
 		if s.retryAfter != "" {
-			return &http.Response{StatusCode: http.StatusTooManyRequests, Header: http.Header{"Retry-After": {s.retryAfter}}, Body: http.NoBody}, nil
+			return tooManyRequests(s.retryAfter), nil
 		}
 		delay = time.Hour
 	case r.Method != http.MethodGet:
@@ -71,6 +76,10 @@ func (s *slowServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	case <-time.After(delay):
 	}
 	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {s.contentType}}, Body: io.NopCloser(strings.NewReader(string(s.body)))}, nil
+}
+
+func tooManyRequests(retryAfter string) *http.Response {
+	return &http.Response{StatusCode: http.StatusTooManyRequests, Header: http.Header{"Retry-After": {retryAfter}}, Body: http.NoBody}
 }
 
 // client is one of LoadConfig, with a connection to s that never ends.
@@ -167,15 +176,32 @@ func TestRetryAfterDoesNotKeepClientGoBeyondItsRenewDeadline(t *testing.T) {
 	})
 }
 
-func TestAnElectorWhoseWritesAreAllLateLetsTheLeaseExpire(t *testing.T) {
+func TestClientGoRepeatsARequestAfterAShortRetryAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
-		recovers := time.Now().Add(2 * time.Minute)
-		s := &slowServer{delay: func(int) time.Duration { return shorter(time.Until(recovers), 3*time.Second) }}
-		assert.True(t, s.elect(ctx, 15*time.Second), "it leads once the server is fast")
-		assert.Greater(t, s.longestGap, 15*time.Second*3/2+longestPoll)
+		s := &slowServer{delay: func(int) time.Duration { return 0 }, busy: func(request int) bool { return request%2 == 0 }}
+		assert.True(t, s.elect(ctx, 25*time.Second))
+		assert.Error(t, ctx.Err(), "the elector has lost its Lease")
 	})
+}
+
+func TestAnElectorWhoseWritesAreAllLateLetsTheLeaseExpire(t *testing.T) {
+	for _, delay := range []time.Duration{3 * time.Second, 15 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+			defer cancel()
+			recovers := time.Now().Add(2 * time.Minute)
+			s := &slowServer{delay: func(int) time.Duration {
+				if time.Now().After(recovers) {
+					return 0
+				}
+				return delay
+			}}
+			assert.True(t, s.elect(ctx, 15*time.Second), "it leads once the server is fast")
+			assert.Greater(t, s.longestGap, 15*time.Second*3/2+longestPoll, "with writes of %v", delay)
+		})
+	}
 }
 
 func TestAStandbyOfClientGoNeedsThePermissionToUpdate(t *testing.T) {

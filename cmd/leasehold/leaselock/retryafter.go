@@ -16,8 +16,7 @@ type retryAfterTransport struct{ next http.RoundTripper }
 func (t retryAfterTransport) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := t.next.RoundTrip(request)
 	if asked, ok := request.Context().Value(leadKey{}).(*time.Duration); ok && err == nil {
-		seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 31) // 0 for a date, which client-go ignores too
-		*asked = time.Duration(seconds) * time.Second
+		*asked = retryAfter(response)
 		response.Header.Del("Retry-After")
 	}
 	return response, err
@@ -25,6 +24,12 @@ func (t retryAfterTransport) RoundTrip(request *http.Request) (*http.Response, e
 
 // WrappedRoundTripper lets client-go cancel requests.
 func (t retryAfterTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
+
+// retryAfter returns 0 without the header, and for a date, which client-go ignores too.
+func retryAfter(response *http.Response) time.Duration {
+	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 31)
+	return time.Duration(seconds) * time.Second
+}
 
 // retryAfterError is the error of a response with Retry-After.
 type retryAfterError struct {

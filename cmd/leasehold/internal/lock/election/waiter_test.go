@@ -69,6 +69,34 @@ func TestALaterRenewTimeAloneIsNoRelease(t *testing.T) {
 	}
 }
 
+// A client-go standby compares whole seconds, and would take over while the holder counts from a renewal that it has not seen.
+func TestEachRenewalIsInAnotherSecondWhateverTheClocks(t *testing.T) {
+	for ahead := time.Duration(0); ahead < 20*second; ahead += 700 * time.Millisecond {
+		for gap := time.Duration(0); gap < 10*second; gap += 300 * time.Millisecond {
+			s := newStory(Forever).at(ahead, acquire("a", 15*second), release).at(0, acquire("b", 15*second))
+			before := s.lease.Spec.RenewTime.Unix()
+			Renew(s.lease, "b", 15*second, midnight.Add(gap))
+			require.NotEqual(t, before, s.lease.Spec.RenewTime.Unix(), "%v ahead, renewed after %v", ahead, gap)
+		}
+	}
+}
+
+func TestAHolderInheritsOnlyATimeThatItCanKeep(t *testing.T) {
+	for ahead, inherits := range map[time.Duration]bool{10 * second: true, 20 * second: false} {
+		for _, former := range []time.Duration{second, time.Hour} {
+			s := newStory(Forever).at(ahead, acquire("a", former), release).at(0, acquire("b", 15*second))
+			assert.Equal(t, inherits, s.lease.Spec.RenewTime.After(midnight), "%v ahead, after a holder of %v", ahead, former)
+		}
+	}
+}
+
+func TestAHolderUndoesAnExtensionByHandWithARenewalThatTheServerAccepts(t *testing.T) {
+	extended := newStory(Forever).at(0, acquire("a", 15*second)).at(5*time.Minute, seconds(600), touch).lease
+	next := extended.DeepCopy()
+	Renew(next, "a", 15*second, midnight.Add(2*second))
+	assert.NoError(t, lease.CheckUpdate(next, extended, true, midnight.Add(2*second)))
+}
+
 func TestAReleaseWithinTheLimitIsTakenEvenIfItIsSeenAfterIt(t *testing.T) {
 	s := newStory(5*second).at(0, acquire("a", time.Minute)).at(2*second, touch).at(6*second, release)
 	assert.Empty(t, s.GivesUp(6*second))

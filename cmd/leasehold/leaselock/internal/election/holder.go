@@ -14,24 +14,32 @@ import (
 const MarkKey = "leasehold/stops-in-time"
 
 // Renew makes next a renewal by identity, and reports whether identity was its holder.
-//
-// Its renewTime is later than the stored one even if this host's clock is behind, because only that proves a handover to a waiter that has
-// missed the release. A time that is more than a duration ahead is dropped instead, so that one wrong clock does not affect all later holders.
 func Renew(next *coordinationv1.Lease, identity string, duration time.Duration, wall time.Time) (held bool) {
 	held = Holder(next) == identity
-	renewed, seconds := stored(wall), int32(duration/time.Second)
-	if last := next.Spec.RenewTime; !later(renewed, last) && last.Sub(wall) <= storedDuration(next) {
-		step := time.Microsecond
-		if held { // client-go sees a renewal only by another second
-			step = time.Second
-		}
-		renewed = stored(last.Add(step))
-	}
+	seconds := int32(duration / time.Second)
+	next.Spec.RenewTime = nextRenewTime(next, held, duration, wall)
 	next.Spec.HolderIdentity = &identity
-	next.Spec.RenewTime = renewed
 	next.Spec.LeaseDurationSeconds = &seconds
 	metav1.SetMetaDataAnnotation(&next.ObjectMeta, MarkKey, identity)
 	return held
+}
+
+// nextRenewTime is later than the stored one even if this host's clock is behind, because only that proves a handover to a waiter that has
+// missed the release. A time that is more than a duration ahead is dropped instead, so that one wrong clock does not affect all later holders.
+func nextRenewTime(current *coordinationv1.Lease, held bool, duration time.Duration, wall time.Time) *metav1.MicroTime {
+	last := current.Spec.RenewTime
+	if last == nil {
+		return stored(wall)
+	}
+	least, mostAhead := last.Add(time.Microsecond), duration
+	if held {
+		least = last.Truncate(time.Second).Add(time.Second)   // client-go sees a renewal only by another second
+		mostAhead = longer(duration, storedDuration(current)) // Leasehold lets only a later time undo a longer duration
+	}
+	if wall.Before(least) && last.Sub(wall) <= mostAhead {
+		return stored(least)
+	}
+	return stored(wall)
 }
 
 // Release makes next a release by identity, whose work must have ended. It reports whether that may be written: if identity is the holder,
