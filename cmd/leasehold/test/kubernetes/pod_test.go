@@ -58,7 +58,7 @@ func lockInAPod(t *testing.T, server *apiserver, ca string) {
 
 	out, err = p.run(t, "leasehold", "leases", "report")
 	require.NoError(t, err, out)
-	assert.Contains(t, out, namespace+"/report")
+	assert.Regexp(t, `(?s)^healthy: the last run, .* succeeded\n.*\nreport +- `, out)
 	assert.Contains(t, out, "2030-01-02T04")
 }
 
