@@ -91,7 +91,56 @@ func TestWhatCannotBeSavedLeavesWhatWasThere(t *testing.T) {
 		left, err := os.ReadFile(path)
 		require.NoError(t, err)
 		assert.Equal(t, "before", string(left))
-		assert.NoFileExists(t, path+".tmp")
+		assertAlone(t, path)
+	}
+}
+
+func assertAlone(t *testing.T, path string) {
+	t.Helper()
+	entries, err := os.ReadDir(filepath.Dir(path))
+	require.NoError(t, err)
+	assert.Len(t, entries, 1, "a temporary file is left")
+}
+
+func TestOverlappingSavesEachPutTheirOwnBackupInPlace(t *testing.T) {
+	state := stored(t, 3).State()
+	for name, interruption := range map[string]error{"both finish": nil, "the second is interrupted": errors.New("interrupted")} {
+		t.Run(name, func(t *testing.T) {
+			path := filepath.Join(t.TempDir(), "b")
+			// begin returns when a save has written its backup. The save continues in finish, as if write had returned that error.
+			begin := func(node string) (finish func(error) error) {
+				written, proceed, done := make(chan struct{}), make(chan error), make(chan error)
+				go func() {
+					_, err := backup.Save(path, func(w io.Writer) error {
+						_, err := backup.Write(w, state, backup.Manifest{Node: node})
+						close(written)
+						return errors.Join(err, <-proceed)
+					})
+					done <- err
+				}()
+				<-written
+				return func(err error) error {
+					proceed <- err
+					return <-done
+				}
+			}
+			savedBy := func() string {
+				manifest, _, err := backup.Read(path)
+				require.NoError(t, err)
+				return manifest.Node
+			}
+
+			first, second := begin("first"), begin("second")
+			assert.NoError(t, first(nil))
+			assert.Equal(t, "first", savedBy())
+			assert.ErrorIs(t, second(interruption), interruption)
+			if interruption == nil {
+				assert.Equal(t, "second", savedBy())
+			} else {
+				assert.Equal(t, "first", savedBy())
+			}
+			assertAlone(t, path)
+		})
 	}
 }
 

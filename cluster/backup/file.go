@@ -10,11 +10,9 @@ import (
 	"github.com/leasehold/leasehold/cluster/durable"
 )
 
-// Unfinished ends the name of a file that is not whole yet.
-const Unfinished = durable.Unfinished
-
 // Save lets write produce a backup, and puts it at path once it has been read again and found whole. So path never holds a part of a
-// backup. Only the owner can read the file. Save replaces a file that exists; a symbolic link to it stays.
+// backup. Only the owner can read the file. Save replaces a file that exists; a symbolic link to it stays. Saves to one path may
+// overlap: each verifies its own file, and the last one to finish wins.
 //
 // If path is no regular file but, for example, a pipe or a device, Save does what Send does.
 func Save(path string, write func(io.Writer) error) (Manifest, error) {

@@ -1,14 +1,12 @@
 package durable
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 )
-
-// Unfinished ends the name of a file that Create has made, until Replace renames it.
-const Unfinished = ".tmp"
 
 // File is a new file in the same directory as the path that it will replace. The caller writes it, then calls Finish and Replace, and in
 // any case Discard at the end. Only its owner can read it, unless the caller changes that.
@@ -17,28 +15,14 @@ type File struct {
 	path string // "" once the file is there
 }
 
-// Create creates a new file for path: path + Unfinished. It replaces a file of that name, which a crash may have left. So only one
-// process at a time may write path.
+// Create creates a new file for path under a temporary name of its own. So any number of goroutines, processes and hosts may write path
+// at once, and the last Replace wins. A crash leaves the file, until a Create for the same path finds it Abandoned.
 func Create(path string) (*File, error) {
-	open := func() (*os.File, error) {
-		return os.OpenFile(path+Unfinished, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	}
-	file, err := open()
-	if errors.Is(err, fs.ErrExist) {
-		if err := os.Remove(path + Unfinished); err != nil {
-			return nil, err
-		}
-		file, err = open()
-	}
-	if err != nil {
-		return nil, err
-	}
-	return &File{file, path}, nil
-}
-
-// createUnique creates a new file for path under a hidden name of its own, so several processes may write path. A crash leaves the file.
-func createUnique(path string) (*File, error) {
-	file, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*") // mode 0600
+	dir, name := filepath.Split(path)
+	_ = RemoveUnfinished(cmp.Or(dir, "."), Abandoned, func(file string) bool { // the directory need not be readable
+		return targetOf(file) == name
+	})
+	file, err := os.OpenFile(dir+temporaryName(name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return nil, err
 	}

@@ -22,7 +22,6 @@ func Write(path string, data []byte, mode fs.FileMode) error {
 func WriteSecret(path string, data []byte) error { return Write(path, data, 0o600) }
 
 // WriteShared is Write for a file of a data directory: only its owner may read it, and in a shared directory also the group (see Share).
-// Only one process at a time may write path.
 func WriteShared(path string, data []byte) error {
 	file, err := Create(path)
 	if err != nil {
@@ -50,7 +49,7 @@ func Prepare(path string, data []byte, mode fs.FileMode) (*File, error) {
 
 // prepare writes and syncs a new file for path, with the owner and group of former unless that is nil.
 func prepare(path string, data []byte, mode fs.FileMode, former fs.FileInfo) (*File, error) {
-	file, err := createUnique(path)
+	file, err := Create(path)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -44,7 +45,6 @@ func TestAFileOfADataDirectoryIsReadableByTheGroupOfASharedDirectory(t *testing.
 		dir := t.TempDir()
 		require.NoError(t, os.Chmod(dir, directory))
 		path := filepath.Join(dir, "file")
-		require.NoError(t, os.WriteFile(path+Unfinished, []byte("left by a crash"), 0o444))
 		for _, content := range []string{"first", "second"} {
 			require.NoError(t, WriteShared(path, []byte(content)))
 			holds(t, path, content, file)
@@ -103,6 +103,7 @@ func TestWritersOfOnePathNeverLeaveAPartOfAFile(t *testing.T) {
 		writers.Go(func() {
 			for range 5 {
 				assert.NoError(t, Write(path, content, 0o600))
+				assert.NoError(t, WriteShared(path, content))
 				data, err := os.ReadFile(path)
 				assert.NoError(t, err)
 				assert.Contains(t, contents, data)
@@ -110,4 +111,36 @@ func TestWritersOfOnePathNeverLeaveAPartOfAFile(t *testing.T) {
 		})
 	}
 	writers.Wait()
+}
+
+func TestAWriteLeavesTheFileOfAnotherWriterAlone(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "file")
+	slow, err := Create(path)
+	require.NoError(t, err)
+	_, err = slow.WriteString("slow")
+	require.NoError(t, err)
+	require.NoError(t, WriteShared(path, []byte("fast")))
+	require.NoError(t, slow.Finish())
+	require.NoError(t, slow.Replace())
+	holds(t, path, "slow", 0o600)
+}
+
+func TestAWriteRemovesOnlyAbandonedFilesOfItsPath(t *testing.T) {
+	t.Chdir(t.TempDir())
+	stalled, err := Create("file")
+	require.NoError(t, err)
+	require.NoError(t, stalled.Finish())
+	others := []string{"file.tmp", ".file.1.tmp", temporaryName("file.2")}
+	long := time.Now().Add(-Abandoned - time.Minute)
+	for _, name := range append(others, stalled.Name()) {
+		require.NoError(t, os.WriteFile(name, []byte("half"), 0o600))
+		require.NoError(t, os.Chtimes(name, long, long))
+	}
+
+	require.NoError(t, WriteShared("file", []byte("whole")))
+	require.ErrorIs(t, stalled.Replace(), fs.ErrNotExist)
+	for _, name := range others {
+		require.NoError(t, os.Remove(name))
+	}
+	holds(t, "file", "whole", 0o600)
 }

@@ -25,19 +25,36 @@ func Restore(dir string, state *fsm.State, revision uint64, manifest backup.Mani
 	if err := durable.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
+	if err := checkEmpty(dir); err != nil {
+		return err
+	}
+	return writeRestored(filepath.Join(dir, restoredFile), state, revision, manifest)
+}
+
+// checkEmpty returns an error if a directory has more than what an interrupted restore leaves.
+func checkEmpty(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
 	for _, entry := range entries {
-		if name := entry.Name(); name != restoredFile+".tmp" && !ofVolume(name) { // an interrupted restore leaves the first
+		if name := entry.Name(); !unfinishedRestore(name) && !ofVolume(name) {
 			return fmt.Errorf("%s is not empty: it contains %s. Restore into a new directory. Give all other members new directories too, or they would continue with their old data", dir, name)
 		}
 	}
-	return writeRestored(filepath.Join(dir, restoredFile), state, revision, manifest)
+	return nil
 }
 
+func unfinishedRestore(file string) bool {
+	target := durable.UnfinishedOf(file)
+	return target == restoredFile || target == restoringFile
+}
+
+// writeRestored first frees the space that an interrupted restore has taken.
 func writeRestored(path string, state *fsm.State, revision uint64, manifest backup.Manifest) error {
+	if err := durable.RemoveUnfinished(filepath.Dir(path), 0, unfinishedRestore); err != nil {
+		return err
+	}
 	_, err := backup.Save(path, func(w io.Writer) error {
 		_, err := backup.WriteAt(w, state, revision, manifest)
 		return err
@@ -49,7 +66,7 @@ func writeRestored(path string, state *fsm.State, revision uint64, manifest back
 }
 
 // ofVolume reports whether a name in a data directory is the volume's own: those of ext4 (lost+found, quotas), of file servers'
-// snapshots and of Kubernetes' mounts (.snapshot, ..data). No file of a node begins with a dot.
+// snapshots and of Kubernetes' mounts (.snapshot, ..data). No data of a node begins with a dot.
 func ofVolume(name string) bool {
 	return strings.HasPrefix(name, ".") || slices.Contains([]string{"lost+found", "aquota.user", "aquota.group", "aquota.project"}, name)
 }

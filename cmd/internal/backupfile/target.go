@@ -33,35 +33,14 @@ func (t *Target) Check() error {
 	if t.File == StandardStream {
 		return nil
 	}
-	if err := t.checkFile(); err != nil {
-		return err
-	}
-	return t.checkUnfinished()
-}
-
-func (t *Target) checkFile() error {
 	kind := filekind.Of(t.File)
 	if kind == filekind.Directory {
 		return fmt.Errorf("%s is a directory: specify a file name", t.File)
 	}
-	if _, inherited := followLinks(t.File); t.Force || inherited || kind == filekind.None || kind == filekind.Special || kind == filekind.Backup {
+	if t.Force || isInherited(t.File) || kind == filekind.None || kind == filekind.Special || kind == filekind.Backup {
 		return nil
 	}
 	return fmt.Errorf("%s is %s, and saving the backup would overwrite it: choose another file, or add --force", t.File, kind)
-}
-
-// checkUnfinished checks the file that backup.Save removes, because an interrupted save leaves one of that name.
-func (t *Target) checkUnfinished() error {
-	path, inherited := followLinks(t.File)
-	if t.Force || inherited || filekind.Of(path) == filekind.Special {
-		return nil
-	}
-	path += backup.Unfinished
-	kind := filekind.Of(path)
-	if kind == filekind.None || kind == filekind.Zeros || kind == filekind.Backup {
-		return nil
-	}
-	return fmt.Errorf("%s is %s, and the backup's temporary file would overwrite it: choose another name for the backup, or add --force", path, kind)
 }
 
 // Save saves what write produces. The returned writer is for the command's report: standard error if the backup went to standard output.
@@ -81,7 +60,7 @@ func (t *Target) Save(cmd *cobra.Command, write func(io.Writer) error) (backup.M
 	if err := t.Check(); err != nil {
 		return backup.Manifest{}, tell, err
 	}
-	manifest, err := backup.Save(t.File, func(w io.Writer) error { return errors.Join(write(w), t.checkFile()) })
+	manifest, err := backup.Save(t.File, func(w io.Writer) error { return errors.Join(write(w), t.Check()) })
 	return manifest, tell, err
 }
 
@@ -96,9 +75,9 @@ func (t *Target) Name() string {
 // maxLinks is how many symbolic links Linux follows.
 const maxLinks = 40
 
-// followLinks returns the path that backup.Save writes, which need not exist. inherited means a descriptor of this process, such as
-// /dev/stdout: Save continues at its offset, and replaces nothing.
-func followLinks(path string) (_ string, inherited bool) {
+// isInherited reports whether a path leads to a descriptor of this process, such as /dev/stdout. backup.Save continues at its offset,
+// and replaces nothing.
+func isInherited(path string) bool {
 	own := "/proc/" + strconv.Itoa(os.Getpid()) + "/"
 	for range maxLinks {
 		target, err := os.Readlink(path)
@@ -110,13 +89,13 @@ func followLinks(path string) (_ string, inherited bool) {
 			break
 		}
 		if strings.HasPrefix(dir, own) && filepath.Base(dir) == "fd" {
-			return path, true
+			return true
 		}
 		if path = target; !filepath.IsAbs(target) {
 			path = filepath.Join(dir, target)
 		}
 	}
-	return path, false
+	return false
 }
 
 // isStandardOutput reports whether a path is another name of standard output, such as /dev/stdout.

@@ -7,10 +7,10 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -54,6 +54,10 @@ type Schedule struct {
 	cluster cluster.ClusterID // set by ready
 	judged  map[string]bool   // results of madeHere, by file
 
+	// abandoned is how long a partial backup must be unchanged before it is removed. It is 0 in a node, which is the only writer of its
+	// names: a node that is killed during each save must not fill the disk.
+	abandoned time.Duration
+
 	success  prometheus.Gauge
 	failures prometheus.Counter
 }
@@ -69,10 +73,11 @@ func New(store Store, identify Identify, config Config, logger hclog.Logger) *Sc
 	}
 }
 
-// Save saves one backup of a cluster's state, and removes that cluster's oldest ones. It ignores config.Interval.
+// Save saves one backup of a cluster's state, and removes that cluster's oldest ones. It ignores config.Interval. Several processes may call
+// it at once with the same config.
 func Save(state *fsm.State, id cluster.ClusterID, config Config, logger hclog.Logger) error {
 	b := New(fixedState{state}, nil, config, logger)
-	b.cluster = id
+	b.cluster, b.abandoned = id, durable.Abandoned
 	return b.save(time.Now())
 }
 
@@ -202,7 +207,9 @@ func (b *Schedule) save(now time.Time) error {
 	all = slices.DeleteFunc(all, b.foreign)
 	var problems []error
 	for _, old := range all[:max(0, len(all)-b.config.Retain)] {
-		problems = append(problems, os.Remove(filepath.Join(b.config.Dir, old.file)))
+		if err := os.Remove(filepath.Join(b.config.Dir, old.file)); !errors.Is(err, fs.ErrNotExist) { // an overlapping Save may be faster
+			problems = append(problems, err)
+		}
 	}
 	return errors.Join(problems...)
 }
@@ -217,18 +224,10 @@ func (b *Schedule) foreign(found scheduled) bool {
 	return true
 }
 
-// removeUnfinished removes partial files of this node's backups. A process that ends while it saves a backup leaves one.
+// removeUnfinished removes partial files of this node's backups. A process that is killed while it saves a backup leaves one.
 func (b *Schedule) removeUnfinished() error {
-	entries, err := os.ReadDir(b.config.Dir)
-	if err != nil {
-		return err
-	}
-	var problems []error
-	for _, entry := range entries {
-		name, unfinished := strings.CutSuffix(entry.Name(), backup.Unfinished)
-		if found, ok := parseName(b.config.Node, name); unfinished && ok && found.cluster == b.cluster.Name {
-			problems = append(problems, os.Remove(filepath.Join(b.config.Dir, entry.Name())))
-		}
-	}
-	return errors.Join(problems...)
+	return durable.RemoveUnfinished(b.config.Dir, b.abandoned, func(file string) bool {
+		found, ok := parseName(b.config.Node, durable.UnfinishedOf(file))
+		return ok && found.cluster == b.cluster.Name
+	})
 }

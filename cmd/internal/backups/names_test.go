@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/cluster/backup"
+	"github.com/leasehold/leasehold/cluster/durable"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -55,6 +56,31 @@ func files(t *testing.T, b *Schedule) (names []string) {
 	return names
 }
 
+// unfinished begins two backups, one with the temporary name of v0.7.0, and returns their paths.
+func unfinished(t *testing.T, b *Schedule, saved time.Time) []string {
+	path := filepath.Join(b.config.Dir, fileName(b.config.Node, saved, 1, b.cluster))
+	file, err := durable.Create(path)
+	require.NoError(t, err)
+	require.NoError(t, file.Finish())
+	require.NoError(t, os.WriteFile(path+".tmp", []byte("half"), 0o600))
+	return []string{file.Name(), path + ".tmp"}
+}
+
+func TestASingleSaveRemovesAbandonedFilesButNotThoseOfAnOverlappingSave(t *testing.T) {
+	store := shelfOf(t, "a")
+	b := backupsOf(t, t.TempDir(), store, "ONE")
+	long := time.Now().Add(-durable.Abandoned - time.Minute)
+	abandoned, live := unfinished(t, b, long), unfinished(t, b, time.Now())
+	for _, path := range abandoned {
+		require.NoError(t, os.Chtimes(path, long, long))
+	}
+	require.NoError(t, Save(store.State(), b.cluster, b.config, hclog.NewNullLogger()))
+	for i := range live {
+		assert.NoFileExists(t, abandoned[i])
+		assert.FileExists(t, live[i])
+	}
+}
+
 func TestClustersWithNodesOfOneNameShareADirectory(t *testing.T) {
 	dir := t.TempDir()
 	one, other := backupsOf(t, dir, shelfOf(t, "a"), "ONE"), backupsOf(t, dir, shelfOf(t, "b"), "OTHER")
@@ -63,15 +89,14 @@ func TestClustersWithNodesOfOneNameShareADirectory(t *testing.T) {
 	due, err := other.due(start)
 	require.NoError(t, err)
 	assert.LessOrEqual(t, due, time.Duration(0), "the other cluster has no backup yet")
-	killed := []string{fileName("n1", start, 1, other.cluster) + backup.Unfinished, fileName("n1", start, 1, one.cluster) + backup.Unfinished}
-	for _, name := range killed {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte("half"), 0o600))
-	}
+	others, ones := unfinished(t, other, start), unfinished(t, one, start)
 	for hour := range 4 {
 		require.NoError(t, other.save(start.Add(time.Duration(hour)*time.Hour)))
 	}
-	assert.NoFileExists(t, filepath.Join(dir, killed[0]))
-	assert.FileExists(t, filepath.Join(dir, killed[1]))
+	for i := range others {
+		assert.NoFileExists(t, others[i])
+		assert.FileExists(t, ones[i])
+	}
 	assert.Len(t, files(t, one), 1)
 	assert.Len(t, files(t, other), 2)
 }

@@ -36,11 +36,10 @@ func etcdSnapshot(t *testing.T) string {
 
 func TestASaveRefusesAFileOfAnotherKindBeforeAnyWork(t *testing.T) {
 	for kind, content := range map[string]string{"an etcd snapshot": etcdSnapshot(t), "a kubeconfig": "clusters:\n", "a text file": "notes"} {
-		file := fileWith(t, "file.tmp", content)
+		file := fileWith(t, "file", content)
 		dir := filepath.Dir(file)
-		require.NoError(t, os.Symlink("file.tmp", filepath.Join(dir, "link")))
-		require.NoError(t, os.Symlink("file", filepath.Join(dir, "dangling")))
-		for _, name := range []string{"file.tmp", "link", "file", "dangling"} {
+		require.NoError(t, os.Symlink("file", filepath.Join(dir, "link")))
+		for _, name := range []string{"file", "link"} {
 			for _, command := range [][]string{{"save", "--kubeconfig=missing"}, {"from-etcd", "--endpoints="}} {
 				_, err := program.Run(t, "snapshot", command[0], command[1], filepath.Join(dir, name))
 				assert.ErrorContains(t, err, " is "+kind+", ", name)
@@ -62,14 +61,15 @@ func TestFromEtcdReplacesAnEtcdSnapshotOnlyByForce(t *testing.T) {
 	program.MustRun(t, "snapshot", "inspect", file)
 }
 
-func TestASaveReplacesBackupsAndWhatAnInterruptedSaveLeft(t *testing.T) {
+func TestASaveReplacesABackupAndNoFileBesideIt(t *testing.T) {
 	startEtcd(t).createLease("a")
 	former := contentOf(t, released+"/v0.2.0-dev.20fcdfd/backup")
-	for content, unfinished := range map[string]string{"": former[:30], former: "", former[:30]: "\x00\x00"} {
+	for _, content := range []string{"", former, former[:30]} {
 		file := fileWith(t, "backup", content)
-		require.NoError(t, os.WriteFile(file+backup.Unfinished, []byte(unfinished), 0o600))
+		require.NoError(t, os.WriteFile(file+".tmp", []byte(former), 0o600))
 		program.MustRun(t, "snapshot", "from-etcd", file)
 		assert.Contains(t, program.MustRun(t, "snapshot", "inspect", file), "from node etcd")
+		assert.Equal(t, former, contentOf(t, file+".tmp"))
 	}
 }
 
@@ -94,7 +94,9 @@ func TestASaveKeepsAFileThatAppearsMeanwhile(t *testing.T) {
 	})
 	require.ErrorContains(t, err, "is a text file")
 	assert.Equal(t, "notes", contentOf(t, target.File))
-	assert.NoFileExists(t, target.File+backup.Unfinished)
+	entries, err := os.ReadDir(filepath.Dir(target.File))
+	require.NoError(t, err)
+	assert.Len(t, entries, 1, "a temporary file is left")
 }
 
 func TestReadersOfBackupsNameAnEtcdSnapshot(t *testing.T) {
