@@ -20,11 +20,22 @@ import (
 const restoredFile = "restored"
 
 // Restore writes a restored state into the data directory of the node that will form a new cluster, which then begins with it at
-// revision. The directory must not exist or be empty, and after an error it is as it was.
+// revision. The directory must not exist or be empty, and after an error it still counts as empty. Of overlapping calls, only one succeeds.
 func Restore(dir string, state *fsm.State, revision uint64, manifest backup.Manifest) error {
 	if err := durable.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
+	if err := checkEmpty(dir); err != nil { // before the lock too, so that a mistaken directory gets no lock file
+		return err
+	}
+	unlock, err := lock(dir)
+	if errors.Is(err, errInUse) {
+		return fmt.Errorf("%s is in use by another process: wait for the other restore to finish, or stop the node", dir)
+	}
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	if err := checkEmpty(dir); err != nil {
 		return err
 	}
@@ -38,7 +49,7 @@ func checkEmpty(dir string) error {
 		return err
 	}
 	for _, entry := range entries {
-		if name := entry.Name(); !unfinishedRestore(name) && !ofVolume(name) {
+		if name := entry.Name(); name != lockFile && !unfinishedRestore(name) && !ofVolume(name) {
 			return fmt.Errorf("%s is not empty: it contains %s. Restore into a new directory. Give all other members new directories too, or they would continue with their old data", dir, name)
 		}
 	}
@@ -50,7 +61,7 @@ func unfinishedRestore(file string) bool {
 	return target == restoredFile || target == restoringFile
 }
 
-// writeRestored first frees the space that an interrupted restore has taken.
+// writeRestored first frees the space that an interrupted restore has taken. The caller has locked the directory.
 func writeRestored(path string, state *fsm.State, revision uint64, manifest backup.Manifest) error {
 	if err := durable.RemoveUnfinished(filepath.Dir(path), 0, unfinishedRestore); err != nil {
 		return err

@@ -63,3 +63,16 @@ func TestNoClusterFormsUnlessTheKubeconfigListsThePod(t *testing.T) {
 	assert.False(t, empty)
 	assert.FileExists(t, p.path("restored"))
 }
+
+func TestTheVolumeStaysLockedWhileItGetsItsFirstState(t *testing.T) {
+	p := Pod{ID: "n0", Dir: t.TempDir(), Logger: hclog.NewNullLogger()}
+	held, err := cluster.BeginRepair(p.Dir, p.ID, p.Logger)
+	require.NoError(t, err)
+	defer held.Close()
+	require.NoError(t, p.seed(t.Context(), held, map[string]string{"n0": "127.0.0.1:1"}))
+	assert.FileExists(t, p.path(restoredFile))
+	assert.NoDirExists(t, p.path(seedDir))
+	inUse, err := cluster.InUse(p.Dir)
+	require.NoError(t, err)
+	assert.True(t, inUse)
+}

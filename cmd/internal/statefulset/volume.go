@@ -113,11 +113,9 @@ func (p *Pod) seed(ctx context.Context, held *cluster.Repair, initial map[string
 	if _, err := recovery.FromBackup(ctx, fsm.New(fsm.Options{}).State(), manifest); err != nil {
 		return err
 	}
-	files, err := os.ReadDir(p.path(seedDir))
-	for _, file := range files {
-		err = errors.Join(err, os.Rename(filepath.Join(p.path(seedDir), file.Name()), p.path(file.Name())))
-	}
-	return errors.Join(err, os.Remove(p.path(seedDir)), durable.Dir(p.Dir))
+	// The seed's lock file must not replace the one that held has locked.
+	err = os.Rename(filepath.Join(p.path(seedDir), restoredFile), p.path(restoredFile))
+	return errors.Join(err, os.RemoveAll(p.path(seedDir)), durable.Dir(p.Dir))
 }
 
 // Restore runs restore on a volume that no Pod uses. It first discards an earlier restore from which no node has started. After a
