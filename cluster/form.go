@@ -42,8 +42,9 @@ func (n *Node) bootstrapOrJoin(ctx context.Context) error {
 	if err := n.storeJoinIndex(0); err != nil { // a restored state starts a new cluster, so an earlier join no longer applies
 		return err
 	}
-	if n.peers.restoredOrigin.SingleNode {
-		if err := n.checkMayBootstrapAlone(ctx); err != nil {
+	prepared := !n.peers.restoredOrigin.PreparedAt.IsZero()
+	if prepared {
+		if err := n.checkFirstStart(ctx); err != nil {
 			return err
 		}
 	}
@@ -56,9 +57,19 @@ func (n *Node) bootstrapOrJoin(ctx context.Context) error {
 		}
 	}
 	lowest := n.config.initialIDs()[0]
+	var formerClusterSeen time.Time
 	for lastLogged := ""; ; {
 		dataDirIDs, alreadyMember, err := n.surveyInitialMembers(ctx)
+		if prepared {
+			if err := n.blockIfRestoreHasRival(ctx); err != nil {
+				return err
+			}
+			if err == nil && time.Since(formerClusterSeen) < n.formerHoldersWait() {
+				err = n.errAwaitingFormerHolders()
+			}
+		}
 		if errors.Is(err, errFormerClusterData) {
+			formerClusterSeen = time.Now()
 			if membershipErr := n.askWhetherMember(ctx); errors.Is(membershipErr, ErrWiped) {
 				return fmt.Errorf("the cluster from before the restore still has a quorum. To continue the restore, stop all nodes of that old cluster and start them with new data directories. To keep the old cluster instead, repair this node. The old cluster reports: %w", membershipErr)
 			}
@@ -109,8 +120,13 @@ func (n *Node) waitForOtherClusters(ctx context.Context) {
 	n.readiness.recordFailure(reason)
 	select {
 	case <-ctx.Done():
-	case <-time.After(memberProbeInterval + max(probeTimeout, 2*TimingOf(n.config.ElectionTimeout).Call)):
+	case <-time.After(n.listenTime()):
 	}
+}
+
+// listenTime is how long a running cluster may take to reach a node that has just started.
+func (n *Node) listenTime() time.Duration {
+	return memberProbeInterval + max(probeTimeout, 2*TimingOf(n.config.ElectionTimeout).Call)
 }
 
 // blockIfRivalFound returns at once, unless this node has found another node whose cluster or data makes a bootstrap unsafe. In that case, it logs
@@ -179,6 +195,8 @@ func (n *Node) surveyInitialMembers(ctx context.Context) (dataDirIDs map[string]
 		switch {
 		case restoreInProgress && (dataDirIDMismatch || reply.err == nil && !reply.id.Empty && reply.id.CallerDataDirID == ""):
 			return nil, false, rejectionError{fmt.Sprintf("a restore is in progress, but %s still has data of the former cluster. To continue the restore, restart %s with a new, empty data directory, and keep the old one as a backup", id, id), errFormerClusterData}
+		case reply.id.ProbedBy != "" && n.peers.restoredOrigin.checksAtFirstStart() && !n.peers.restoredOrigin.Forced:
+			return nil, false, rejectionError{fmt.Sprintf("a restore is in progress, but a cluster with a leader (%s) still contacts %s. To continue the restore, stop that cluster's nodes", reply.id.ProbedBy, id), errFormerClusterData}
 		case errors.Is(reply.err, errDataDirIDRejected):
 			return nil, false, reply.err
 		case reply.err != nil:

@@ -53,6 +53,8 @@ type identity struct {
 	Empty       bool   `json:"empty"`              // the responder's data directory belongs to no cluster
 	IsMember    bool   `json:"formed"`             // the responder's state machine lists the responder as a member
 	Restoring   bool   `json:"restored,omitempty"` // the responder is about to bootstrap a cluster from a restored state
+	// ProbedBy names a node of a working cluster that has recently probed the responder, while the responder belongs to no cluster.
+	ProbedBy string `json:"probedBy,omitempty"`
 	// CallerDataDirID is the caller's data directory ID according to the responder. It is empty unless the caller is a voter.
 	CallerDataDirID string `json:"known"`
 
@@ -147,7 +149,12 @@ func (n *Node) identity(callerID string) identity {
 	if n.isVoter(callerID) {
 		known = n.dataDirIDOf(callerID)
 	}
+	probedBy := ""
+	if prober := n.peers.ProbedBy.Err(); prober != nil && n.raft() == nil {
+		probedBy = prober.Error()
+	}
 	return identity{
+		ProbedBy:          probedBy,
 		InitialDataDirIDs: n.bootstrapRecord.known(),
 		ID:                n.config.ID,
 		Incarnation:       n.config.Incarnation,

@@ -30,6 +30,7 @@ func TestAMemberThatCatchesUpAdmitsNobodyByItsRecords(t *testing.T) {
 // Otherwise the joining node would start Raft without an join index.
 func TestAMemberThatCatchesUpVouchesForNobodyByItsRecords(t *testing.T) {
 	n := &Node{config: Config{ID: "late"}, machine: fsm.New(fsm.Options{}), addresses: new(addresses), lifecycle: newLifecycle(false)}
+	n.peers = &peers{Peers: trust.NewPeers(trust.Record{}, 0), node: n}
 	entry := fsm.AppendCommand([]byte{fsm.EntryHeader}, &fsm.Command{Op: fsm.OpLevel, Level: fsm.LevelMembers})
 	entry = fsm.AppendCommand(entry, &fsm.Command{Op: fsm.OpMember, Node: "joining", Incarnation: "one"})
 	n.machine.Apply(&raft.Log{Index: 1, Term: 1, Data: entry})

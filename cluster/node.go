@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"io"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -50,6 +51,7 @@ type Node struct {
 	addresses        *addresses
 	peers            *peers // decides which peers this node trusts, and whether it may serve clients; set by Node.resume
 	prober           *prober
+	resumption       resumption
 	port             io.Closer     // the peer port; nil if the caller of Open supplies the connections
 	memberChangeLock chan struct{} // a mutex (capacity 1) that the leader holds while it changes the members
 
@@ -60,7 +62,8 @@ type Node struct {
 	lastJoinIndex        uint64        // the highest joinIndex that this leader has sent to a joining node; guarded by memberChangeLock
 	joinIndex            atomic.Uint64 // after a join, the log index that this node must reach before it may stand for election; otherwise 0
 
-	transferring atomic.Bool // a leadership transfer is in progress
+	transferring   atomic.Bool  // a leadership transfer is in progress
+	revisionRaises atomic.Int32 // the attempts to raise the revision that are in progress; see exceedRevision
 
 	// The member list and applied index that were in the data directory at startup. They never change.
 	membersAtStart datadir.Members
@@ -111,6 +114,8 @@ func (n *Node) servers() []raft.Server {
 	}
 	return r.GetConfiguration().Configuration().Servers
 }
+
+func (n *Node) memberAddresses() []string { return slices.Collect(maps.Values(n.addresses.known())) }
 
 func (n *Node) inConfiguration(id string) bool {
 	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return string(s.ID) == id })

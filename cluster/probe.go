@@ -120,7 +120,11 @@ func (p *prober) probe(ctx context.Context, id, dataDirID string, addresses []st
 		if n.inConfiguration(id) {
 			// Another node may have responded at addresses[0], the member's most likely address. Stop serving if that node's cluster has replaced ours.
 			// Responses from the member's older addresses do not count, because a cluster that was restored only as a test may run there.
-			n.peers.stopIfReplacedBy(resp)
+			if n.peers.isSuccessorAtMemberAddress(resp) {
+				n.peers.stopForSuccessor(resp)
+			} else if resp.YieldedAt != 0 {
+				n.exceedRevision(resp.YieldedAt)
+			}
 		}
 		// If the member's certificate is revoked, its response cannot be trusted. Ask it to probe this node and compare the logs itself.
 		if untrusted := resp.untrusted; untrusted != nil && untrusted.Incarnation == dataDirID {
@@ -131,6 +135,7 @@ func (p *prober) probe(ctx context.Context, id, dataDirID string, addresses []st
 	}
 	if dataDirID == n.dataDirIDOf(id) {
 		n.addresses.setAdvertised(id, resp.Address)
+		n.resumption.noteMember(resp)
 	}
 	n.peers.Meet(id, trust.Contact{Incarnation: dataDirID, Process: resp.Process, Committed: resp.Committed, LogEnd: resp.LogEnd, At: time.Now()})
 	if n.peers.compareCommittedLogs(resp) {
@@ -156,7 +161,7 @@ func (p *prober) locate(ctx context.Context, id, dataDirID string, addresses []s
 		if address == addresses[0] {
 			fallback = resp
 			// If the responder's cluster has replaced this node's cluster, the other addresses may be dead, so wait for them only briefly.
-			if resp.generation().Succeeds(p.node.peers.generation()) {
+			if p.node.peers.isSuccessorAtMemberAddress(resp) {
 				time.AfterFunc(TimingOf(p.node.config.ElectionTimeout).Call, cancel)
 			}
 		}

@@ -183,7 +183,7 @@ func TestARecoveredNodeThatIsStoppedDuringItsProbesHasNotBegun(t *testing.T) {
 		powerOn := silence(t, addresses["a"], addresses["b"])
 		v.reopen(addresses, "c")
 		time.Sleep(8 * time.Second) // it has listened, and now probes
-		assert.ErrorContains(t, v.nodes["c"].Ready(), "checking that no other cluster is running")
+		assert.ErrorContains(t, v.nodes["c"].Ready(), "waiting 25s before serving")
 		v.close("c")
 
 		powerOn()

@@ -208,7 +208,7 @@ func TestRecoveryCommandsNameTheMistakeAndChangeNothing(t *testing.T) {
 		"add --data-is-lost":                {"repair", config},
 		"is too large":                      {"snapshot", "restore", file, config, "--revision-bump=18446744073709551615"},
 		"--former-members: ":                {"snapshot", "restore", file, config, "--former-members=no-port"},
-		"--former-members needs --config":   {"snapshot", "restore", file, "--data-dir", s.path("data"), "--id=n1", "--initial-cluster=n1=127.0.0.1:1,n2=127.0.0.1:3", "--former-members=127.0.0.1:2"},
+		"--former-members needs --config":   {"snapshot", "restore", file, "--data-dir", s.path("data"), "--id=n1", "--initial-cluster=n1=127.0.0.1:1", "--force", "--former-members=127.0.0.1:2"},
 	} {
 		_, err := program.Run(t, args...)
 		assert.ErrorContains(t, err, want)

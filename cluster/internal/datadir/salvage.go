@@ -27,6 +27,7 @@ type Contents struct {
 	LogEnd     lineage.Point // zero if nothing was ever written
 	Cluster    string
 	ReplacedBy string // see trust.Record
+	YieldedTo  string // see trust.Record
 	Reverted   bool   // see trust.Record.Abstains
 	Founder    bool   // the node has bootstrapped its cluster
 	Servers    []raft.Server
@@ -134,6 +135,7 @@ func (c *Contents) readPeers(dir string) {
 	}
 	c.Founder = raftstore.Peek(dir, raftstore.KeyForming) != ""
 	c.Cluster, c.ReplacedBy, c.Reverted = cmp.Or(c.Cluster, peers.Cluster), peers.ReplacedBy, peers.Abstains(c.LogEnd)
+	c.YieldedTo = peers.YieldedTo
 }
 
 // claimantIn returns the node that has kept this one from starting a cluster, "" if the closed stable store names none.

@@ -15,10 +15,12 @@ import (
 type Peers struct {
 	Suspension Condition // why this node rejects reads and writes
 	Obstacle   Condition // what may explain that it has no leader
+	ProbedBy   Condition // before this node belongs to a cluster: which working cluster has probed it
 
 	lasts    time.Duration
 	changed  chan struct{} // capacity 1
 	replaced atomic.Bool   // record.ReplacedBy is set; every request reads it
+	yielded  atomic.Bool   // likewise for record.YieldedTo
 
 	mu       sync.Mutex // guards what follows
 	record   Record
@@ -32,6 +34,7 @@ type Record struct {
 	Diverged map[string]string `json:"diverged,omitempty"` // incarnations by ID; the evidence goes when logs are compacted
 
 	ReplacedBy string `json:"replacedBy,omitempty"` // ID of the cluster that Succeeds this node's; never cleared
+	YieldedTo  string `json:"yieldedTo,omitempty"`  // a node of another cluster that has served while this restored one was down; never cleared
 	Reverted   uint64 `json:"reverted,omitempty"`   // the last term of which this node, as its leader, has lost entries
 }
 
@@ -50,10 +53,11 @@ func NewPeers(stored Record, lasts time.Duration) *Peers {
 		stored.Diverged = make(map[string]string)
 	}
 	p := &Peers{
-		Suspension: Condition{lasts: lasts}, Obstacle: Condition{lasts: lasts},
+		Suspension: Condition{lasts: lasts}, Obstacle: Condition{lasts: lasts}, ProbedBy: Condition{lasts: lasts},
 		lasts: lasts, changed: make(chan struct{}, 1), record: stored, contacts: make(map[string]Contact),
 	}
 	p.replaced.Store(stored.ReplacedBy != "")
+	p.yielded.Store(stored.YieldedTo != "")
 	return p
 }
 
@@ -102,6 +106,29 @@ func (p *Peers) Replaced() error {
 	}
 	return fmt.Errorf("this node's cluster was replaced by cluster %s in a recovery or restore: "+
 		"stop this node. To add the node to the new cluster, run `leasehold repair --config` with the node's serve.yaml, and start the node again. The repair discards writes that only the old cluster has", p.Record().ReplacedBy)
+}
+
+// YieldTo records a node of the cluster to which this node's yields, and reports whether it is the first.
+func (p *Peers) YieldTo(rival string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.record.YieldedTo != "" || rival == "" {
+		return false
+	}
+	p.record.YieldedTo = rival
+	p.yielded.Store(true)
+	p.signal()
+	return true
+}
+
+// Yielded returns an error after YieldTo. The node must then neither serve, nor replace another cluster.
+func (p *Peers) Yielded() error {
+	if !p.yielded.Load() {
+		return nil
+	}
+	return fmt.Errorf("another cluster (%s) has served while this recovered or restored cluster was down, so this node stays out and keeps its data. "+
+		"To keep the other cluster's writes, stop this node and run `leasehold repair --config --abandon-recovery`. "+
+		"To keep this node's writes, stop all nodes and run `leasehold recover --config --force` here", p.Record().YieldedTo)
 }
 
 // Abstain sets Record.Reverted, unless the witness that has the lost entries has diverged.
@@ -210,7 +237,12 @@ type expiring struct {
 }
 
 // Set replaces the error and restarts its time.
-func (c *Condition) Set(reason error) { c.current.Store(&expiring{reason, time.Now().Add(c.lasts)}) }
+func (c *Condition) Set(reason error) { c.SetAtLeast(0, reason) }
+
+// SetAtLeast is Set for an error that may have to last longer than usual.
+func (c *Condition) SetAtLeast(duration time.Duration, reason error) {
+	c.current.Store(&expiring{reason, time.Now().Add(max(duration, c.lasts))})
+}
 
 // Err returns the error, or nil once it has expired.
 func (c *Condition) Err() error {

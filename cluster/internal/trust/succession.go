@@ -7,7 +7,7 @@ type Generation struct {
 	Cluster  string   // its cluster ID; "" until it has formed
 	Since    uint64   // the revision at which it began with another cluster's state; 0 if it began empty, or has not begun
 	Replaces []string // IDs of the clusters that it was created to replace, the latest first
-	Started  int64    // its first start in Unix microseconds, if a restored or recovered node began it alone; otherwise 0
+	Started  int64    // its first start in Unix microseconds, if it began after checking for other clusters; otherwise 0
 	BackupID string   // by which a backup of a version up to v0.4.0 names it; a node knows only its own
 }
 
@@ -40,6 +40,12 @@ func (g Generation) Succeeds(other Generation) bool {
 	return g.Cluster != "" && (g.names(other) || g.sibling(other) && other.Started != 0 && g.Started > other.Started)
 }
 
+// Supplants reports whether g takes the place of other if it serves at the address of one of other's members. Unlike Succeeds, it needs no common
+// ancestor, because a backup may name no cluster or the wrong one, and clients reach both clusters at the same addresses.
+func (g Generation) Supplants(other Generation) bool {
+	return g.Cluster != "" && g.Cluster != other.Cluster && g.Started > other.Started && !other.names(g)
+}
+
 func (g Generation) names(other Generation) bool {
 	return slices.Contains(g.Replaces, other.Cluster) || slices.Contains(g.Replaces, other.BackupID)
 }
@@ -54,6 +60,20 @@ func (g Generation) sibling(other Generation) bool {
 
 func (g Generation) mayReplace(id string) bool {
 	return slices.Contains(g.Replaces, id) || slices.Contains(g.Replaces, Unidentified)
+}
+
+// Activity is what a node reports about the service of its cluster. All times are in Unix microseconds.
+type Activity struct {
+	HasLeader bool
+	Appended  int64 // when a leader created the last entry of the node's log; 0 if unknown
+}
+
+// ServedSince reports whether the cluster may have acknowledged a write after a time, which is 0 if it is unknown.
+func (a Activity) ServedSince(from int64) bool { return a.HasLeader || from != 0 && a.Appended > from }
+
+// ServedOnlyBetween reports whether the cluster has served after one time, but not after another.
+func (a Activity) ServedOnlyBetween(from, to int64) bool {
+	return from != 0 && a.Appended > from && a.Appended < to
 }
 
 // Evidence is the strength of the evidence that a restored or recovered cluster is the real replacement of its source, and not a test copy.

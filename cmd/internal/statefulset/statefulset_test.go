@@ -69,7 +69,7 @@ func TestTheVolumeStaysLockedWhileItGetsItsFirstState(t *testing.T) {
 	held, err := cluster.BeginRepair(p.Dir, p.ID, p.Logger)
 	require.NoError(t, err)
 	defer held.Close()
-	require.NoError(t, p.seed(t.Context(), held, map[string]string{"n0": "127.0.0.1:1"}))
+	require.NoError(t, p.seed(held))
 	assert.FileExists(t, p.path(restoredFile))
 	assert.NoDirExists(t, p.path(seedDir))
 	inUse, err := cluster.InUse(p.Dir)

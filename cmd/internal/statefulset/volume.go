@@ -18,7 +18,6 @@ import (
 	"github.com/leasehold/leasehold/cluster/durable"
 	"github.com/leasehold/leasehold/cmd/internal/admin"
 	"github.com/leasehold/leasehold/cmd/internal/version"
-	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
 
@@ -98,7 +97,7 @@ func (p *Pod) clear(retired string) error {
 
 // seed restores an empty state in a directory without data. The cluster then begins at the Unix time in microseconds, above the fencing
 // tokens of any that was lost.
-func (p *Pod) seed(ctx context.Context, held *cluster.Repair, initial map[string]string) error {
+func (p *Pod) seed(held *cluster.Repair) error {
 	unfinishedJoin, err := held.Empty(nil, false, nil, time.Now())
 	if err := errors.Join(err, os.RemoveAll(unfinishedJoin), os.RemoveAll(p.path(seedDir))); err != nil {
 		return err
@@ -107,10 +106,8 @@ func (p *Pod) seed(ctx context.Context, held *cluster.Repair, initial map[string
 	if err := errors.Join(os.Mkdir(p.path(seedDir), 0o700), durable.Share(p.path(seedDir))); err != nil {
 		return err
 	}
-	var recovery cluster.Recovery
-	recovery.Node.Config = cluster.Config{ID: p.ID, Dir: p.path(seedDir), Initial: initial, Logger: p.Logger}
 	manifest := backup.Manifest{Version: version.Number, Saved: time.Now(), Node: p.ID}
-	if _, err := recovery.FromBackup(ctx, fsm.New(fsm.Options{}).State(), manifest); err != nil {
+	if err := cluster.PrepareEmpty(p.path(seedDir), manifest); err != nil {
 		return err
 	}
 	// The seed's lock file must not replace the one that held has locked.

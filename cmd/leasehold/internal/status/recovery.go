@@ -72,16 +72,21 @@ func unheardMembers(members []cluster.Member, nodes []admin.Node) (ids []string)
 }
 
 func recoverSteps(n admin.Node) string {
-	if n.Pod != nil && n.ConfigFile != "" {
-		return fmt.Sprintf("To recover, run:\n  kubectl exec %s -- /leasehold recover --config %s", printable.ShellWord(n.ID), printable.ShellWord(string(n.ConfigFile)))
-	}
 	if n.ConfigFile != "" {
-		return fmt.Sprintf("To recover, stop %s, run this command on its host, and start it again:\n  leasehold recover --config %s", n.ID, printable.ShellWord(string(n.ConfigFile)))
+		return "To recover, " + onStoppedNode(n, "recover --config "+printable.ShellWord(string(n.ConfigFile)))
 	}
 	own, _ := memberOf(n, n.ID)
-	return fmt.Sprintf("%s has no configuration file; see \"Without a configuration file\" in docs/reference/recovery.md for the steps before and after this command:\n"+
+	return fmt.Sprintf("%s has no configuration file; see \"Without a configuration file\" in "+admin.RecoveryPage+" for the steps before and after this command:\n"+
 		"  leasehold recover --from OLD-DIR --to DATA-DIR --id %s --initial-cluster %s --the-others-are-lost",
 		n.ID, printable.ShellWord(n.ID), printable.ShellWord(n.ID+"="+cmp.Or(own.Address, "HOST:PORT")))
+}
+
+// onStoppedNode says how to run a command that needs the node stopped. In a Pod, the command stops the node itself.
+func onStoppedNode(n admin.Node, arguments string) string {
+	if n.Pod != nil {
+		return fmt.Sprintf("run:\n  kubectl exec %s -- /leasehold %s", printable.ShellWord(n.ID), arguments)
+	}
+	return fmt.Sprintf("stop %s, run this command on its host, and start it again:\n  leasehold %s", n.ID, arguments)
 }
 
 // memberOf looks up an ID in a node's list of members.

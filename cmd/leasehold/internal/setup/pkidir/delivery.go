@@ -333,6 +333,9 @@ func (d *Delivery) finish(ctx context.Context, last, r *round) error {
 // checkOneCluster returns an error if a node has found a second cluster, or a member with another history.
 func checkOneCluster(statuses []admin.Node) error {
 	for _, status := range statuses {
+		if status.YieldedTo != "" {
+			return fmt.Errorf("%s has the data of another cluster than %s; run `leasehold status` for the remedy", printable.Line(status.ID), printable.Line(status.YieldedTo))
+		}
 		if len(status.FormerServing)+len(status.Conflicts) > 0 {
 			return fmt.Errorf("%s reports that another cluster serves at %s; run `leasehold status` for the remedy",
 				printable.Line(status.ID), printable.Line(strings.Join(slices.Concat(status.FormerServing, status.Conflicts), ", ")))

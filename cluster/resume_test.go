@@ -1,0 +1,357 @@
+package cluster_test
+
+import (
+	"archive/zip"
+	"context"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/backup"
+	"github.com/leasehold/leasehold/cluster/clustertest"
+	"github.com/leasehold/leasehold/cluster/clustertest/skip"
+)
+
+const staysOut = "stays out and keeps its data"
+
+// withStoppedRecovery returns three closed nodes. c was recovered, and has acknowledged the write "recovered" at the returned revision.
+func withStoppedRecovery(t *testing.T) (v *tlsCluster, addresses map[string]string, highest uint64) {
+	v, addresses = withWrite(t)
+	v.close("a", "b", "c")
+	require.NoError(t, v.recoverFrom("c", addresses, false))
+	v.reopen(addresses, "c")
+	v.put("c", "recovered")
+	highest = v.nodes["c"].State().Revision()
+	v.close("c")
+	return v, addresses, highest
+}
+
+// awaitRevisionAbove waits until a node serves above a revision.
+func (v *tlsCluster) awaitRevisionAbove(id string, revision uint64) {
+	v.t.Helper()
+	require.NoError(v.t, v.nodes[id].WaitRevision(longContext(v.t), revision+1))
+	v.awaitReady(id)
+}
+
+// neverServes checks that nodes reject reads for longer than any check or suspension takes.
+func (v *tlsCluster) neverServes(ids ...string) {
+	v.t.Helper()
+	for end := time.Now().Add(2 * cluster.FormerHoldersWait); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
+		for _, id := range ids {
+			require.Error(v.t, v.nodes[id].Ready(), id)
+		}
+	}
+}
+
+func only(addresses map[string]string, id string) map[string]string {
+	return map[string]string{id: addresses[id]}
+}
+
+func TestARestartYieldsToAClusterThatServes(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		v, addresses, highest := withStoppedRecovery(t)
+		v.reopen(addresses, "a", "b")
+		v.put("a", "meanwhile")
+		v.reopen(addresses, "c")
+		v.neverServes("c")
+		v.awaitNotReady("c", staysOut)
+		v.awaitRevisionAbove("a", highest)
+		v.awaitRevisionAbove("b", highest)
+		assert.True(t, v.hasObject("b", "meanwhile"))
+		assert.Zero(t, v.nodes["a"].State().Move(), "no migration seems to have begun")
+		assert.NotEmpty(t, stored(v.nodes["c"], "recovered"))
+		raised := v.nodes["a"].State().Revision()
+
+		v.close("a", "b", "c")
+		v.reopen(only(addresses, "c"), "c")
+		v.neverServes("c")
+		v.close("c")
+		assert.ErrorContains(t, v.recoverFrom("c", addresses, false), "lacks its writes")
+		require.NoError(t, v.recoverFrom("c", addresses, true))
+		v.reopen(addresses, "c")
+		assert.True(t, v.hasObject("c", "recovered"))
+		assert.Greater(t, v.nodes["c"].State().Revision(), raised)
+		v.reopen(addresses, "a", "b")
+		v.awaitNotReady("a", "was replaced")
+		v.awaitNotReady("b", "was replaced")
+	})
+}
+
+func TestARestartBeforeTheOldHostsWaitsForThem(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		v, addresses, highest := withStoppedRecovery(t)
+		v.reopen(addresses, "a", "b")
+		v.put("a", "meanwhile")
+		require.True(t, v.hasObject("b", "meanwhile"))
+		v.close("a", "b")
+
+		v.reopen(addresses, "c")
+		v.neverServes("c")
+		assert.ElementsMatch(t, []string{addresses["a"], addresses["b"]}, v.nodes["c"].Status().FormerAwaited)
+		v.reopen(addresses, "a") // it has no leader, but its log shows that it had one
+		v.awaitNotReady("c", staysOut)
+		v.reopen(addresses, "b")
+		v.awaitReady("a")
+		assert.Greater(t, v.nodes["a"].State().Revision(), highest, "from the first write on")
+		assert.True(t, v.hasObject("a", "meanwhile"))
+	})
+}
+
+func TestARestartResumesOnceTheOldHostsShowThatTheyHaveNotServed(t *testing.T) {
+	skip.UnderRace(t)
+	simulate(t, func(t *testing.T) {
+		v, addresses, _ := withStoppedRecovery(t)
+		v.reopen(addresses, "c", "a")
+		v.awaitNotReady("a", "was replaced")
+		v.awaitNotReady("c", "waiting for the former members at "+addresses["b"]+",")
+		v.reopen(addresses, "b")
+		v.awaitReady("c")
+		assert.True(t, v.hasObject("c", "recovered"))
+
+		v.close("b")
+		v.rejoin("a", addresses)
+		v.await("c", "a", "voter")
+		v.close("a", "c")
+		v.reopen(addresses, "a", "c")
+		v.awaitReady("a", "c") // b cannot have served alone
+	})
+}
+
+func TestARepeatedRecoveryEndsTheWaitForLostHosts(t *testing.T) {
+	skip.UnderRace(t)
+	simulate(t, func(t *testing.T) {
+		v, addresses, highest := withStoppedRecovery(t)
+		require.NoError(t, v.recoverFrom("c", addresses, false))
+		v.reopen(addresses, "c")
+		assert.True(t, v.hasObject("c", "recovered"))
+		assert.Greater(t, v.nodes["c"].State().Revision(), highest)
+	})
+}
+
+func TestANodeThatListsNoOtherRestartsAloneButDoesNotWin(t *testing.T) {
+	skip.UnderRace(t)
+	simulate(t, func(t *testing.T) {
+		v, addresses, _ := withStoppedRecovery(t)
+		v.reopen(addresses, "a", "b")
+		v.put("a", "meanwhile")
+		v.close("a", "b")
+
+		v.reopen(only(addresses, "c"), "c")
+		v.awaitReady("c")
+		v.put("c", "resumed")
+		v.reopen(addresses, "a", "b")
+		v.awaitNotReady("c", staysOut)
+		v.awaitRevisionAbove("a", v.nodes["c"].State().Revision())
+		assert.True(t, v.hasObject("a", "meanwhile"))
+	})
+}
+
+func TestARestoredSingleNodeClusterRestartsWithoutACheck(t *testing.T) {
+	skip.UnderRace(t)
+	simulate(t, func(t *testing.T) {
+		v := newTLSCluster(t, "a")
+		initial := v.bootstrapSingleNode()
+		state, manifest := v.nodes["a"].State(), backup.Manifest{Ancestry: v.nodes["a"].Ancestry()}
+		v.close("a")
+		_, err := v.recovery("a", initial).FromBackup(longContext(t), state, manifest)
+		require.NoError(t, err)
+		v.reopen(initial, "a")
+		v.awaitReady("a")
+		v.close("a")
+		v.reopen(initial, "a")
+		v.put("a", "restarted")
+	})
+}
+
+// The recovered cluster consists of c and the new host d, so a and b are still a majority of the old one.
+func TestAGrownClusterYieldsAsAWhole(t *testing.T) {
+	skip.UnderRace(t)
+	simulate(t, func(t *testing.T) {
+		v := newTLSCluster(t, "a", "b", "c", "d")
+		ports, addresses := v.ports("a", "b", "c")
+		for id, port := range ports {
+			v.open(id, port, addresses)
+		}
+		v.awaitReady("a", "b", "c")
+		v.put("c", "held")
+		v.close("a", "b", "c")
+		require.NoError(t, v.recoverFrom("c", addresses, false))
+		v.reopen(addresses, "c")
+		v.awaitReady("c")
+		ports, grown := v.ports("d")
+		maps.Copy(grown, addresses)
+		v.join("d", ports["d"], addresses["c"])
+		v.await("c", "d", "voter")
+		v.put("d", "recovered")
+		highest := v.nodes["d"].State().Revision()
+
+		v.close("d")
+		v.reopen(grown, "d")
+		v.awaitReady("c", "d") // c has served throughout
+
+		v.close("c", "d")
+		v.reopen(grown, "c", "d")
+		v.awaitNotReady("d", "waiting for the former members")
+		v.close("c", "d")
+		v.reopen(addresses, "a", "b")
+		v.put("a", "meanwhile")
+		v.reopen(grown, "c", "d")
+		v.neverServes("c", "d")
+		v.awaitNotReady("c", staysOut)
+		v.awaitNotReady("d", staysOut)
+		v.awaitRevisionAbove("a", highest)
+		assert.True(t, v.hasObject("a", "meanwhile"))
+	})
+}
+
+// The old nodes do not know the address of c, and so cannot find their successor.
+func TestARecoveredNodeWaitsWhileTheOldClusterServes(t *testing.T) {
+	skip.UnderRace(t)
+	simulate(t, func(t *testing.T) {
+		v, addresses := withWrite(t)
+		v.close("a", "b", "c")
+		require.NoError(t, v.recoverFrom("c", addresses, false))
+		moved := map[string]string{"c": v.openElsewhere("c")}
+		v.reopen(addresses, "a", "b")
+		v.awaitNotReady("c", "another cluster serves at the former member's address")
+		v.neverServes("c")
+		v.put("a", "old")
+		v.close("a", "b")
+		stopped := time.Now()
+		v.awaitReady("c")
+		assert.Greater(t, time.Since(stopped), cluster.FormerHoldersWait-3*time.Second, "counted from the last probe")
+
+		v.put("c", "recovered")
+		highest := v.nodes["c"].State().Revision()
+		v.close("c")
+		v.reopen(addresses, "a", "b")
+		v.awaitReady("a")
+		v.reopen(moved, "c")
+		v.awaitNotReady("c", staysOut)
+		v.awaitRevisionAbove("a", highest)
+	})
+}
+
+// restoreInto prepares a new directory for the first of the initial members, as snapshot restore does without a configuration file.
+func (v *tlsCluster) restoreInto(id string, initial map[string]string, source *cluster.Node, ancestry string) {
+	v.t.Helper()
+	v.dirs[id] = v.t.TempDir()
+	r := v.recovery(id, initial)
+	r.InPlace, r.Node.Certificate, r.Node.Roots = false, nil, nil
+	_, err := r.FromBackup(longContext(v.t), source.State(), backup.Manifest{Ancestry: ancestry})
+	require.NoError(v.t, err)
+}
+
+func TestARestoreIntoANewDirectoryHasTheSameChecks(t *testing.T) {
+	skip.UnderRace(t)
+	simulate(t, func(t *testing.T) {
+		v, addresses := withWrite(t)
+		source, ancestry := v.nodes["c"], v.nodes["c"].Ancestry()
+		v.close("c")
+		v.restoreInto("c", only(addresses, "c"), source, ancestry)
+		v.reopen(only(addresses, "c"), "c")
+		v.awaitNotReady("c", "has a leader again")
+
+		v.close("a", "b", "c")
+		v.restoreInto("c", only(addresses, "c"), source, ancestry)
+		v.reopen(only(addresses, "c"), "c")
+		v.awaitReady("c")
+		old := v.images("a", "b")
+		old.reopen(addresses, "a", "b")
+		old.awaitNotReady("a", "was replaced")
+		old.awaitNotReady("b", "was replaced")
+		old.close("a", "b")
+
+		v.close("c")
+		v.reopen(addresses, "a", "b")
+		v.put("a", "meanwhile")
+		v.reopen(only(addresses, "c"), "c")
+		v.awaitNotReady("c", staysOut)
+		v.awaitRevisionAbove("a", v.nodes["c"].State().Revision())
+	})
+}
+
+// The backup is restored on the new host A, with an emptied c as the second member. Only c gets the old cluster's probes.
+func TestARestoreOfSeveralMembersWaitsForTheOldClusterAndReplacesIt(t *testing.T) {
+	skip.UnderRace(t)
+	simulate(t, func(t *testing.T) {
+		v := newTLSCluster(t, "A", "a", "b", "c")
+		ports, addresses := v.ports("a", "b", "c")
+		for id, port := range ports {
+			v.open(id, port, addresses)
+		}
+		v.awaitReady("a", "b", "c")
+		v.lead("a")
+		ports, restored := v.ports("A")
+		restored["c"] = addresses["c"]
+		v.restoreInto("A", restored, v.nodes["a"], v.nodes["a"].Ancestry())
+		v.close("c")
+		v.dirs["c"] = t.TempDir()
+		v.reopen(restored, "c")
+		v.open("A", ports["A"], restored)
+		v.neverServes("A", "c")
+		v.awaitNotReady("A", "still contacts c")
+		v.put("a", "meanwhile")
+
+		v.close("a", "b")
+		stopped := time.Now()
+		v.awaitReady("A", "c")
+		assert.Greater(t, time.Since(stopped), cluster.FormerHoldersWait)
+		v.reopen(addresses, "a", "b")
+		v.awaitNotReady("a", "was replaced")
+		v.awaitNotReady("b", "was replaced")
+	})
+}
+
+func TestEveryRestoreWaitsForTheFormerHolders(t *testing.T) {
+	skip.UnderRace(t)
+	simulate(t, func(t *testing.T) {
+		original, addresses := withWrite(t)
+		state := original.nodes["c"].State()
+		original.close("a", "b", "c")
+		silence(t, addresses["a"])
+		for _, c := range []struct{ inPlace, force bool }{{true, false}, {true, true}, {false, false}, {false, true}} {
+			v := original.images("c")
+			require.NoError(t, os.RemoveAll(v.dirs["c"]))
+			r := v.recovery("c", only(addresses, "c"))
+			r.InPlace, r.Force, r.Node.Join = c.inPlace, c.force, []string{addresses["a"]}
+			_, err := r.FromBackup(longContext(t), state, backup.Manifest{})
+			require.NoError(t, err)
+			started := time.Now()
+			v.reopen(only(addresses, "c"), "c")
+			v.awaitNotReady("c", "waiting 25s before serving")
+			v.awaitReady("c")
+			assert.GreaterOrEqual(t, time.Since(started), 25*time.Second, "%+v", c)
+			v.close("c")
+		}
+	})
+}
+
+// testdata/yield.zip has the directory of a recovered node c, before and after it yielded. It was recovered from a cluster at these addresses.
+func TestStoredDirectoriesOfARestartOpen(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		archive, err := zip.OpenReader("testdata/yield.zip")
+		require.NoError(t, err)
+		defer archive.Close()
+		root := t.TempDir()
+		require.NoError(t, os.CopyFS(root, archive))
+		addresses := map[string]string{"a": "127.0.0.1:1025", "b": "127.0.0.1:1026", "c": "127.0.0.1:1027"}
+		v := newTLSCluster(t, "c")
+		for dir, reason := range map[string]string{"recovered": "waiting for the former members", "yielded": staysOut} {
+			v.dirs["c"] = filepath.Join(root, dir)
+			v.open("c", listenAt(t, addresses["c"]), addresses, func(c *cluster.Config) {
+				c.Simulation.Dial = func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
+			})
+			v.awaitNotReady("c", reason)
+			require.Eventually(t, func() bool { return stored(v.nodes["c"], "recovered") != "" }, clustertest.Patience, 10*time.Millisecond)
+			v.close("c")
+		}
+	})
+}
