@@ -54,7 +54,7 @@ func restore(a *attack) error {
 // awaitRestored waits until the nodes that may run are ready.
 func awaitRestored(a *attack) error {
 	ready := slices.DeleteFunc(slices.Clone(a.cluster.nodes), func(node string) bool {
-		return !a.cluster.mayRun(node) || !a.observer.awaitReady(a.lasting, node, readyTry)
+		return !a.cluster.mayRun(node) || !a.observer.awaitReady(a.lasting, node, restoredNodeWait+readyTry)
 	})
 	a.note("ready", "%s", strings.Join(ready, ", "))
 	a.effect = textIf(a.detail["rebuilt"] != "" && len(ready) > 0, "%s; ready nodes: %s", a.detail["rebuilt"], a.detail["ready"])

@@ -19,25 +19,26 @@ import (
 type accident = rareState
 
 const (
-	growth        accident = "cluster grown"
-	removal       accident = "cluster shrunk"
-	replacement   accident = "member replaced by a new node with the same ID"
-	relocation    accident = "member moved to a new address"
-	emptied       accident = "member started with an empty directory"
-	cloneOfOne    accident = "clone of one member started"
-	cloneOfAll    accident = "clones of all members started"
-	secondCluster accident = "node of a second cluster started in a member's place"
-	contest       accident = "several leadership transfers requested at once"
-	rivalry       accident = "two voters asked to lead the same term"
-	rollback      accident = "members reverted to older disk images"
-	leaderRevert  accident = "leader reverted to an earlier log"
-	slowDisks     accident = "leader lost while all disks are slow"
-	narrowCatchUp accident = "follower caught up over a low-bandwidth link"
-	twoRelocated  accident = "two members moved to new addresses at once"
-	recovery      accident = "cluster replaced by a recovery"
-	twoRecoveries accident = "second recovery of an already recovered cluster"
-	drill         accident = "recovery drill at a new address"
-	revocation    accident = "member revoked"
+	growth          accident = "cluster grown"
+	removal         accident = "cluster shrunk"
+	replacement     accident = "member replaced by a new node with the same ID"
+	relocation      accident = "member moved to a new address"
+	emptied         accident = "member started with an empty directory"
+	cloneOfOne      accident = "clone of one member started"
+	cloneOfAll      accident = "clones of all members started"
+	secondCluster   accident = "node of a second cluster started in a member's place"
+	contest         accident = "several leadership transfers requested at once"
+	rivalry         accident = "two voters asked to lead the same term"
+	rollback        accident = "members reverted to older disk images"
+	leaderRevert    accident = "leader reverted to an earlier log"
+	slowDisks       accident = "leader lost while all disks are slow"
+	narrowCatchUp   accident = "follower caught up over a low-bandwidth link"
+	twoRelocated    accident = "two members moved to new addresses at once"
+	recovery        accident = "cluster replaced by a recovery"
+	twoRecoveries   accident = "second recovery of an already recovered cluster"
+	stoppedRecovery accident = "recovery stopped without being abandoned"
+	drill           accident = "recovery drill at a new address"
+	revocation      accident = "member revoked"
 )
 
 // A trial ends after one of finalAccidents. A repetition makes an accident likelier.
@@ -45,7 +46,7 @@ var (
 	accidents      = []accident{growth, growth, removal, replacement, relocation, emptied, emptied, cloneOfOne, cloneOfAll, secondCluster, contest, rivalry, drill, revocation}
 	finalAccidents = []accident{
 		rollback, rollback, rollback, rollback, leaderRevert, leaderRevert, slowDisks, slowDisks, slowDisks, narrowCatchUp, twoRelocated,
-		recovery, recovery, recovery, twoRecoveries,
+		recovery, recovery, recovery, twoRecoveries, stoppedRecovery, stoppedRecovery, stoppedRecovery, stoppedRecovery,
 	}
 )
 
@@ -104,6 +105,9 @@ func (t *trial) suffer(kind accident) {
 		return
 	case twoRecoveries:
 		t.recoverTwice(voters)
+		return
+	case stoppedRecovery:
+		t.stopRecovery(voters)
 		return
 	case leaderRevert:
 		t.revertLeader(voters)

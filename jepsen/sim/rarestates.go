@@ -41,7 +41,10 @@ const (
 	revokedClosed       rareState = "connections of a revoked peer closed"
 	revokedJoin         rareState = "join of a revoked node rejected"
 	revokedReturned     rareState = "revoked hosts returned after a recovery"
-	formerServes        rareState = "old cluster and recovered cluster both served requests"
+	formerServes        rareState = "old cluster served again, without knowing the recovered one"
+	recoveryResumed     rareState = "recovered node resumed after a restart"
+	recoveryYielded     rareState = "recovered node yielded to the old cluster after a restart"
+	revisionRaised      rareState = "old cluster served above the tokens of a recovered node"
 	leaderSignalled     rareState = "change of leader signalled during a read"
 	reserveUsed         rareState = "object created in the reserved quota of a full store"
 	quotaExceeded       rareState = "write rejected by the quota"
@@ -56,9 +59,10 @@ var dueWithin = map[rareState]int{
 	allRestarted: 2000, replicasCompared: 1000, watchExpired: 1000, slowLeaderYielded: 2000, lossyLeaderReplaced: 15_000,
 	minorityAbsent: 1000, formerReturned: 1000, growth: 1000, removal: 1000, replacement: 1000, relocation: 1000, emptied: 1000,
 	cloneOfOne: 1000, cloneOfAll: 1000, secondCluster: 1000, contest: 1000, rollback: 1000, slowDisks: 1000, narrowCatchUp: 5000,
-	rivalry: 1000, loserOutlivedWinner: 2000, recovery: 1000, drill: 2000, twoRelocated: 5000, twoRecoveries: 5000,
+	rivalry: 1000, loserOutlivedWinner: 2000, recovery: 2000, drill: 2000, twoRelocated: 5000, twoRecoveries: 5000,
 	leaderRevert: 2000, revertSurvived: 5000, revocation: 2000, revokedClosed: 2000, revokedJoin: 5000, revokedReturned: 5000,
 	leaderSignalled: 1000, formerServes: 20_000, reserveUsed: 1000, quotaExceeded: 1000,
+	stoppedRecovery: 1000, recoveryResumed: 10_000, recoveryYielded: 2000, revisionRaised: 2000,
 }
 
 // countTrials is 1 among the counts of a trial.

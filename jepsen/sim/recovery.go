@@ -14,6 +14,14 @@ import (
 // peersStored is how long a node may take to store what it has learned about its peers.
 const peersStored = 3 * time.Second
 
+// recoveryPatience is patience for the first start of a recovered node. A trial may double the node's wait.
+const recoveryPatience = patience + 2*cluster.FormerHoldersWait
+
+// listOnlyItself drops the other nodes from the flags of a recovered node, so that its restart does not wait for them.
+func (i *instance) listOnlyItself() {
+	i.nextFlags.Store(&flags{address: i.address(), initial: map[string]string{i.nodeID: i.address()}})
+}
+
 // recovered returns a new directory with the state and flags of a running member, as after leasehold recover.
 func (t *trial) recovered(survivor *instance, forced bool) *instance {
 	seed := cluster.Simulation{}.RecoveredUnforced
@@ -72,7 +80,7 @@ func (t *trial) recoverAlone(voters []*instance) {
 		t.bed.network.freeze(i.name, -1)
 	}
 
-	t.await(time.Now().Add(2*patience), "check failed after a recovery", func() error {
+	t.await(time.Now().Add(patience+recoveryPatience), "check failed after a recovery", func() error {
 		serving := slices.DeleteFunc(slices.Clone(successors), func(i *instance) bool { return t.call(i.name, time.Second, t.continues) != nil })
 		if len(serving) != 1 {
 			return fmt.Errorf("%d recovered nodes serve requests, expected 1", len(serving))
@@ -99,7 +107,7 @@ func (t *trial) recoverTwice(voters []*instance) {
 	isDrill := t.rand.IntN(3) == 0
 	first, second := t.recovered(voters[0], isDrill), t.recovered(voters[len(voters)-1], false)
 	serves := func(i *instance) {
-		t.await(time.Now().Add(patience), i.name+" is stuck after a recovery", func() error { return t.call(i.name, time.Second, t.continues) })
+		t.await(time.Now().Add(recoveryPatience), i.name+" is stuck after a recovery", func() error { return t.call(i.name, time.Second, t.continues) })
 	}
 	t.rolledBack.Store(true)
 	old := t.instancesWith((*instance).up)
@@ -111,6 +119,7 @@ func (t *trial) recoverTwice(voters []*instance) {
 			t.hold(first)
 		}
 		first.moveTo(t.newAddress())
+		first.listOnlyItself()
 		first.release()
 		serves(first)
 	}
@@ -127,17 +136,19 @@ func (t *trial) recoverTwice(voters []*instance) {
 		serves(second)
 		return
 	}
-	sleep(t.ctx, patience)
+	sleep(t.ctx, recoveryPatience)
 	if t.call(second.name, time.Second, barrier) == nil {
 		t.fail(fmt.Errorf("%s serves requests, but is missing the writes of the earlier recovered node %s", second.name, first.name))
 	}
 	serves(first)
 }
 
-// returnBeside starts the old nodes, which do not know their successor's address. It must report them all, and go on serving.
+// returnBeside starts the old nodes, which do not know their successor's address. It must report them all, and must not serve beside them unless they
+// are revoked.
 func (t *trial) returnBeside(old []*instance, successor *instance) {
 	t.reach(formerServes)
-	if t.rand.IntN(2) == 0 {
+	revoked := t.rand.IntN(2) == 0
+	if revoked {
 		revoke(old, []*instance{successor})
 	}
 	for _, i := range old {
@@ -149,8 +160,20 @@ func (t *trial) returnBeside(old []*instance, successor *instance) {
 			if i := slices.IndexFunc(old, func(i *instance) bool { return !slices.Contains(reported, i.address()) }); i >= 0 {
 				return fmt.Errorf("%s reports the old nodes %v as serving, but not %s", successor.name, reported, old[i].name)
 			}
-			return t.continues(ctx, p)
+			if revoked {
+				return t.continues(ctx, p)
+			}
+			if p.node.Barrier(ctx) == nil {
+				return fmt.Errorf("%s serves beside the old cluster", successor.name)
+			}
+			return nil
 		})
+	})
+	for _, i := range old {
+		t.hold(i)
+	}
+	t.await(time.Now().Add(recoveryPatience), "the recovered node is stuck after the old cluster has stopped", func() error {
+		return t.call(successor.name, time.Second, t.continues)
 	})
 }
 
@@ -163,6 +186,7 @@ func (t *trial) returnEmpty(lost []*instance, successor *instance) {
 	empty := t.newInstance(id, flags{address: address, initial: map[string]string{id: address}}, true, nil)
 	t.displace(empty)
 	sleep(t.ctx, pick(t.rand, 0, peersStored))
+	successor.listOnlyItself()
 	successor.release()
 	sleep(t.ctx, peersStored)
 	t.await(time.Now().Add(patience), "check failed after a recovery", func() error {
