@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -72,13 +73,15 @@ func TestDataOfEveryReleaseAreServed(t *testing.T) {
 
 func TestBackupsOfEveryReleaseBeginANewCluster(t *testing.T) {
 	skip.Slow(t)
+	t.Parallel()
+	var all sync.WaitGroup // each restored node waits 25 s, so all run at once, whatever -parallel allows
+	defer all.Wait()
 	for _, release := range releases(t) {
 		file := filepath.Join(release, "backup")
 		if _, err := os.Stat(file); os.IsNotExist(err) {
 			continue
 		}
-		t.Run(filepath.Base(release), func(t *testing.T) {
-			t.Parallel()
+		restore := func(t *testing.T) {
 			c := &devRun{t: t, layout: dev.Layout{Dir: t.TempDir(), BasePort: devtest.Ports(t), Nodes: 1}}
 			c.run("snapshot", "restore", file, "--data-dir", c.layout.Path("node-1", "data"), "--id", "node-1", "--initial-cluster", "node-1="+c.layout.Peer(1))
 			c.start()
@@ -89,7 +92,8 @@ func TestBackupsOfEveryReleaseBeginANewCluster(t *testing.T) {
 				}
 			}
 			assert.Greater(t, c.create("after-the-restore"), uint64(admin.RevisionBump))
-		})
+		}
+		all.Go(func() { t.Run(filepath.Base(release), restore) })
 	}
 }
 

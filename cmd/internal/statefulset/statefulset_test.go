@@ -47,6 +47,19 @@ func TestNoClusterFormsOnAVolumeWhoseRestoreHasFailed(t *testing.T) {
 }
 
 // A kubeconfig whose only context is the Service must not pass for that of a single replica.
+// A recovered node waits at each start for the former members that its configuration lists.
+func TestTheOnlyPodListsNoOtherNode(t *testing.T) {
+	p := Pod{ID: "n0", URL: "https://n0.invalid", Dir: t.TempDir(), Kubeconfig: filepath.Join(t.TempDir(), "kubeconfig"), Logger: hclog.NewNullLogger()}
+	require.NoError(t, os.WriteFile(p.Kubeconfig, []byte(`{current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}],
+  users: [{name: u, user: {token: t}}], clusters: [{name: c, cluster: {server: "https://n0.invalid"}}]}`), 0o600))
+	require.NoError(t, os.CopyFS(p.Dir, os.DirFS("testdata/served")))
+	config := cluster.Config{Initial: map[string]string{"n0": "n0.invalid:1", "n1": "n1.invalid:1", "n2": "n2.invalid:1"}}
+	_, err := p.Prepare(t.Context(), &config, func(string) {})
+	require.NoError(t, err)
+	assert.Equal(t, map[string]string{"n0": "n0.invalid:1"}, config.Initial)
+	assert.Empty(t, config.Join)
+}
+
 func TestNoClusterFormsUnlessTheKubeconfigListsThePod(t *testing.T) {
 	p := Pod{ID: "n0", URL: "https://n0.invalid", Dir: t.TempDir(), Kubeconfig: filepath.Join(t.TempDir(), "kubeconfig"), Logger: hclog.NewNullLogger()}
 	prepare := func(server string) (bool, error) {

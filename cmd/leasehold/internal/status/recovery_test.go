@@ -98,6 +98,13 @@ func TestStatusFailsOnTwoClustersOrALogConflict(t *testing.T) {
 		`(?s)^DIFFERENT CLUSTERS: .*; another cluster is still serving at the addresses of former members: h1:7543, h2:7543\n.*Clients lose the writes`: func(n []admin.Node) {
 			n[0].FormerServing, n[2].FormerServing = []string{"h2:7543"}, []string{"h1:7543", "h2:7543"}
 		},
+		`(?s)^DIFFERENT CLUSTERS: .*n3 stays out, because n1 at h1:7543 has served.*repair --abandon-recovery --config f --kubeconfig.*recover --force --config f\n`: func(n []admin.Node) {
+			n[2].Cluster, n[2].Ready, n[2].YieldedTo, n[2].ConfigFile = "b", false, "n1 at h1:7543", "f"
+		},
+		`(?s)^NOT SERVING: n3 has restarted .* waits for the former members at h1:7543, h2:7543\n.*start their nodes.*leasehold recover --config f\n`: func(n []admin.Node) {
+			n[0], n[1] = unreachableNode("n1"), unreachableNode("n2")
+			n[2].Ready, n[2].FormerAwaited, n[2].ConfigFile = false, []string{"h1:7543", "h2:7543"}, "f"
+		},
 		`^LOG CONFLICT: n1 conflicts with n3\n`: func(n []admin.Node) { n[0].Conflicts, n[2] = []string{"n3"}, unreachableNode("n3") },
 		`^LOG CONFLICT: n2 conflicts with n1\n`: func(n []admin.Node) { n[1].Conflicts, n[1].Members[1].Voter = []string{"n1"}, false },
 	} {
