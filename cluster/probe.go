@@ -19,9 +19,9 @@ import (
 type prober struct {
 	node *Node
 
-	mu               sync.Mutex           // guards what follows
-	suspendingProbes map[string]query     // by sender ID: the incoming probes that made this node suspend serving
-	otherClusterSeen map[string]time.Time // maps a former member's address to the time when watchFormerAddresses last found another cluster there
+	mu               sync.Mutex          // guards what follows
+	suspendingProbes map[string]query    // by sender ID: the incoming probes that made this node suspend serving
+	otherClusterSeen map[string]sighting // by a former member's address: when watchFormerAddresses has found another cluster there
 }
 
 const memberProbeInterval = time.Second
@@ -122,8 +122,8 @@ func (p *prober) probe(ctx context.Context, id, dataDirID string, addresses []st
 			// Responses from the member's older addresses do not count, because a cluster that was restored only as a test may run there.
 			if n.peers.isSuccessorAtMemberAddress(resp) {
 				n.peers.stopForSuccessor(resp)
-			} else if resp.YieldedAt != 0 {
-				n.exceedRevision(resp.YieldedAt)
+			} else if resp.YieldedTo != "" {
+				n.exceedRevision(resp.Revision)
 			}
 		}
 		// If the member's certificate is revoked, its response cannot be trusted. Ask it to probe this node and compare the logs itself.

@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"archive/zip"
 	"context"
-	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -153,10 +152,10 @@ func TestANodeThatListsNoOtherRestartsAloneButDoesNotWin(t *testing.T) {
 	})
 }
 
-func TestARestoredSingleNodeClusterRestartsWithoutACheck(t *testing.T) {
+func TestARestoredSingleNodeClusterRestartsAtOnceButYieldsToALaterCluster(t *testing.T) {
 	skip.UnderRace(t)
 	simulate(t, func(t *testing.T) {
-		v := newTLSCluster(t, "a")
+		v := newTLSCluster(t, "a", "b", "c")
 		initial := v.bootstrapSingleNode()
 		state, manifest := v.nodes["a"].State(), backup.Manifest{Ancestry: v.nodes["a"].Ancestry()}
 		v.close("a")
@@ -167,75 +166,125 @@ func TestARestoredSingleNodeClusterRestartsWithoutACheck(t *testing.T) {
 		v.close("a")
 		v.reopen(initial, "a")
 		v.put("a", "restarted")
-	})
-}
 
-// The recovered cluster consists of c and the new host d, so a and b are still a majority of the old one.
-func TestAGrownClusterYieldsAsAWhole(t *testing.T) {
-	skip.UnderRace(t)
-	simulate(t, func(t *testing.T) {
-		v := newTLSCluster(t, "a", "b", "c", "d")
-		ports, addresses := v.ports("a", "b", "c")
+		v.close("a")
+		restored := v.dirs["a"]
+		v.dirs["a"] = t.TempDir()
+		ports, addresses := v.ports("b", "c")
+		addresses["a"] = initial["a"]
+		v.reopen(addresses, "a")
 		for id, port := range ports {
 			v.open(id, port, addresses)
 		}
 		v.awaitReady("a", "b", "c")
-		v.put("c", "held")
-		v.close("a", "b", "c")
-		require.NoError(t, v.recoverFrom("c", addresses, false))
-		v.reopen(addresses, "c")
-		v.awaitReady("c")
-		ports, grown := v.ports("d")
-		maps.Copy(grown, addresses)
-		v.join("d", ports["d"], addresses["c"])
-		v.await("c", "d", "voter")
-		v.put("d", "recovered")
-		highest := v.nodes["d"].State().Revision()
-
-		v.close("d")
-		v.reopen(grown, "d")
-		v.awaitReady("c", "d") // c has served throughout
-
-		v.close("c", "d")
-		v.reopen(grown, "c", "d")
-		v.awaitNotReady("d", "waiting for the former members")
-		v.close("c", "d")
-		v.reopen(addresses, "a", "b")
-		v.put("a", "meanwhile")
-		v.reopen(grown, "c", "d")
-		v.neverServes("c", "d")
-		v.awaitNotReady("c", staysOut)
-		v.awaitNotReady("d", staysOut)
-		v.awaitRevisionAbove("a", highest)
-		assert.True(t, v.hasObject("a", "meanwhile"))
+		v.close("a")
+		v.dirs["a"] = restored
+		v.reopen(addresses, "a")
+		v.awaitNotReady("a", staysOut)
+		v.awaitReady("b", "c")
 	})
 }
 
 // The old nodes do not know the address of c, and so cannot find their successor.
-func TestARecoveredNodeWaitsWhileTheOldClusterServes(t *testing.T) {
+func TestARunningRecoveredNodeYieldsToAnOldClusterThatCannotFindIt(t *testing.T) {
 	skip.UnderRace(t)
 	simulate(t, func(t *testing.T) {
 		v, addresses := withWrite(t)
 		v.close("a", "b", "c")
 		require.NoError(t, v.recoverFrom("c", addresses, false))
-		moved := map[string]string{"c": v.openElsewhere("c")}
+		v.openElsewhere("c")
 		v.reopen(addresses, "a", "b")
-		v.awaitNotReady("c", "another cluster serves at the former member's address")
-		v.neverServes("c")
-		v.put("a", "old")
+		v.awaitNotReady("c", "serves at a former member's address")
 		v.close("a", "b")
 		stopped := time.Now()
 		v.awaitReady("c")
-		assert.Greater(t, time.Since(stopped), cluster.FormerHoldersWait-3*time.Second, "counted from the last probe")
+		assert.Greater(t, time.Since(stopped), cluster.FormerHoldersWait-time.Second)
 
 		v.put("c", "recovered")
-		highest := v.nodes["c"].State().Revision()
-		v.close("c")
 		v.reopen(addresses, "a", "b")
-		v.awaitReady("a")
-		v.reopen(moved, "c")
 		v.awaitNotReady("c", staysOut)
-		v.awaitRevisionAbove("a", highest)
+		v.awaitRevisionAbove("a", v.nodes["c"].State().Revision())
+	})
+}
+
+func TestAForcedDrillThatYieldsLeavesProductionsRevisionAlone(t *testing.T) {
+	skip.Slow(t)
+	simulate(t, func(t *testing.T) {
+		v, addresses := formedWithSpares(t, "drill")
+		ports, drill := v.ports("drill")
+		r := v.recovery("drill", drill)
+		r.Force, r.Node.Join = true, []string{addresses["a"]}
+		_, err := r.FromBackup(longContext(t), v.nodes["a"].State(), backup.Manifest{Ancestry: v.nodes["a"].Ancestry()})
+		require.NoError(t, err)
+		v.open("drill", ports["drill"], drill)
+		v.awaitReady("drill")
+		before := v.nodes["a"].State().Revision()
+		v.close("drill")
+		v.reopen(drill, "drill")
+		v.neverServes("drill")
+		assert.Equal(t, before, v.nodes["a"].State().Revision())
+	})
+}
+
+// The node that has yielded still elects itself at each start.
+func TestNoClusterYieldsToANodeThatHasYielded(t *testing.T) {
+	skip.Slow(t)
+	simulate(t, func(t *testing.T) {
+		v, addresses, _ := withStoppedRecovery(t)
+		v.reopen(addresses, "a", "b")
+		v.put("a", "meanwhile")
+		v.reopen(addresses, "c")
+		v.awaitNotReady("c", staysOut)
+		v.close("a", "b", "c")
+		require.NoError(t, v.recoverFrom("a", addresses, true))
+		v.reopen(addresses, "a")
+		v.awaitReady("a")
+		v.rejoin("b", addresses)
+		v.await("a", "b", "voter")
+		v.close("a", "b")
+		v.reopen(addresses, "c")
+		time.Sleep(5 * time.Second)
+		v.reopen(addresses, "a", "b")
+		v.awaitReady("a", "b")
+	})
+}
+
+// a has not served since the recovery, and meets c before c meets the others.
+func TestANodeThatStoppedForASuccessorThatThenYieldedRejoinsItsCluster(t *testing.T) {
+	skip.Slow(t)
+	simulate(t, func(t *testing.T) {
+		ids := []string{"a", "b", "c", "d", "e"}
+		v := newTLSCluster(t, ids...)
+		ports, addresses := v.ports(ids...)
+		for id, port := range ports {
+			v.open(id, port, addresses)
+		}
+		v.awaitReady(ids...)
+		v.close(ids...)
+		require.NoError(t, v.recoverFrom("c", addresses, false))
+		v.reopen(addresses, "c")
+		v.awaitReady("c")
+		v.close("c")
+		v.reopen(addresses, "b", "d", "e")
+		v.put("b", "meanwhile")
+		v.close("b", "d", "e")
+		v.reopen(addresses, "c", "a")
+		v.awaitNotReady("a", "was replaced")
+		v.reopen(addresses, "b", "d", "e")
+		v.awaitNotReady("c", staysOut)
+		v.awaitReady("b", "d", "e")
+
+		v.close("a")
+		repair := v.recovery("a", addresses)
+		_, err := repair.Rejoin(longContext(t), false)
+		require.ErrorContains(t, err, "repeat the command with --abandon-recovery")
+		repair.Abandon, repair.Members = true, v.members("b")
+		_, err = repair.Rejoin(longContext(t), false)
+		require.NoError(t, err)
+		_, err = v.nodes["b"].RemoveMember(longContext(t), "a", false)
+		require.NoError(t, err)
+		v.reopen(addresses, "a")
+		assert.True(t, v.hasObject("a", "meanwhile"))
 	})
 }
 
@@ -282,12 +331,7 @@ func TestARestoreIntoANewDirectoryHasTheSameChecks(t *testing.T) {
 func TestARestoreOfSeveralMembersWaitsForTheOldClusterAndReplacesIt(t *testing.T) {
 	skip.UnderRace(t)
 	simulate(t, func(t *testing.T) {
-		v := newTLSCluster(t, "A", "a", "b", "c")
-		ports, addresses := v.ports("a", "b", "c")
-		for id, port := range ports {
-			v.open(id, port, addresses)
-		}
-		v.awaitReady("a", "b", "c")
+		v, addresses := formedWithSpares(t, "A")
 		v.lead("a")
 		ports, restored := v.ports("A")
 		restored["c"] = addresses["c"]

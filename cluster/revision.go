@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leasehold/leasehold/cluster/internal/trust"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -13,6 +14,17 @@ import (
 const revisionSession = "\x02"
 
 var errRaisingRevision = fmt.Errorf("raising the revision above the fencing tokens of a recovered or restored cluster that no longer serves%.0w", ErrUnavailable)
+
+// revisionFloor returns the value for query.RevisionFloor. A forced recovery at another address may be a drill, which must not affect production.
+func (n *Node) revisionFloor() uint64 {
+	if n.peers.Yielded() == nil {
+		return 0
+	}
+	if o := originOf(n.State()); o.Forced && o.evidenceOfRealRecovery(n.memberAddresses()...) == trust.NoEvidence {
+		return 0
+	}
+	return n.State().Revision()
+}
 
 // exceedRevision makes this cluster's revision higher than floor, the last revision of a cluster that has yielded to it. It returns at once, and the
 // node rejects requests until the attempt has ended. The other cluster's next probe repeats a failed attempt.

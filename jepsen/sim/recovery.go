@@ -143,8 +143,8 @@ func (t *trial) recoverTwice(voters []*instance) {
 	serves(first)
 }
 
-// returnBeside starts the old nodes, which do not know their successor's address. It must report them all, and must not serve beside them unless they
-// are revoked.
+// returnBeside starts the old nodes, which do not know their successor's address. It must yield to them. If they are revoked, it must report them all,
+// and go on serving.
 func (t *trial) returnBeside(old []*instance, successor *instance) {
 	t.reach(formerServes)
 	revoked := t.rand.IntN(2) == 0
@@ -156,24 +156,29 @@ func (t *trial) returnBeside(old []*instance, successor *instance) {
 	}
 	t.await(time.Now().Add(2*patience), "the recovered node did not detect that the old cluster still serves", func() error {
 		return t.call(successor.name, time.Second, func(ctx context.Context, p *process) error {
+			if !revoked && p.node.Summary().YieldedTo != "" {
+				return nil
+			}
 			reported := p.node.Summary().FormerServing
 			if i := slices.IndexFunc(old, func(i *instance) bool { return !slices.Contains(reported, i.address()) }); i >= 0 {
 				return fmt.Errorf("%s reports the old nodes %v as serving, but not %s", successor.name, reported, old[i].name)
 			}
-			if revoked {
-				return t.continues(ctx, p)
+			if !revoked {
+				return fmt.Errorf("%s has not yielded to the old cluster", successor.name)
 			}
-			if p.node.Barrier(ctx) == nil {
-				return fmt.Errorf("%s serves beside the old cluster", successor.name)
-			}
-			return nil
+			return t.continues(ctx, p)
 		})
 	})
-	for _, i := range old {
-		t.hold(i)
+	if revoked {
+		return
 	}
-	t.await(time.Now().Add(recoveryPatience), "the recovered node is stuck after the old cluster has stopped", func() error {
-		return t.call(successor.name, time.Second, t.continues)
+	t.await(time.Now().Add(patience), "the old cluster serves with lower tokens than the recovered node", func() error {
+		return t.call(old[0].name, time.Second, func(ctx context.Context, p *process) error {
+			if p.node.State().Revision() < uint64(t.began.UnixMicro()) {
+				return fmt.Errorf("%s has not raised its revision", p.id)
+			}
+			return p.node.Barrier(ctx)
+		})
 	})
 }
 
