@@ -35,12 +35,10 @@ func (o *operator) contend() contenders {
 	return c
 }
 
-// follow runs a section of disaster-recovery.md, and waits for further runs. Between the steps it waits for a running job, as the page requires.
+// follow runs a section of disaster-recovery.md, and waits for further runs.
 func (c contenders) follow(heading string) {
 	c.o.t.Helper()
-	for range c.o.steps("disaster-recovery.md", heading) {
-		c.o.run(`while grep -q ":$(stat -c %i running) " /proc/locks; do sleep 0.02; done`) // taking the lock would look like an overlap
-	}
+	c.o.follow("disaster-recovery.md", heading)
 	c.awaitRuns()
 }
 

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -33,6 +34,8 @@ type rehearsal struct {
 	written       []string // must exist
 	backedUp, old []string // in the backup, and in the cluster before a recovery or restore
 	abandoning    bool     // the next step that stops the cluster goes back to the old one
+
+	abandonedRevision uint64 // the last one of a new cluster that was stopped to go back to the old one
 }
 
 func rehearse(t *testing.T, p procedure) *rehearsal {
@@ -117,7 +120,7 @@ func (r *rehearsal) mayStop(step string) bool {
 	switch {
 	case r.stops == "" || !strings.Contains(step, r.stops):
 		return false
-	case r.stops == disables:
+	case r.stops == stopsNode:
 		return r.abandoning
 	case r.stops == forces: // a repetition recovers again, until n3 has joined
 		return r.abandoning || !slices.Contains(r.serving, 3)
@@ -144,8 +147,8 @@ func (r *rehearsal) running(hosts ...int) []int {
 	})
 }
 
-// observe waits until nothing is pending: either all running nodes serve the same data or have been replaced, or the cluster cannot serve.
-// So a step cannot have a later effect through a node that is still starting, joining, or about to find another cluster.
+// observe waits until nothing is pending: either all running nodes serve the same data, have been replaced or stay out, or the cluster
+// cannot serve. So a step cannot have a later effect through a node that is still starting, joining, or about to find another cluster.
 func (r *rehearsal) observe() {
 	mustServe, serving := r.majorityRuns(), []int(nil)
 	require.EventuallyWithT(r.t, func(c *assert.CollectT) {
@@ -166,7 +169,7 @@ func (r *rehearsal) observe() {
 				missing := slices.DeleteFunc(slices.Clone(r.written), func(name string) bool { return slices.Contains(stored, name) })
 				require.Empty(c, missing, "host%d lacks acknowledged writes:\n%s", k, status)
 			} else {
-				require.Regexp(c, fmt.Sprintf(`n%d[^(;]* in cluster \w+ \(not serving, replaced`, k), status, "host%d runs, but does not serve", k)
+				require.Regexp(c, fmt.Sprintf(`n%d([^(;]* in cluster \w+ \(not serving, replaced| stays out)`, k), status, "host%d runs, but does not serve", k)
 			}
 		}
 		require.True(c, err == nil || strings.HasPrefix(status, "DIFFERENT CLUSTERS"), "hosts %v serve:\n%s", serving, status)
@@ -198,6 +201,14 @@ func (r *rehearsal) read(c *assert.CollectT, k int) (names []string) {
 		names = append(names, lease.Name)
 	}
 	return names
+}
+
+// revision returns the current revision of the node on host k, or 0 if it does not serve.
+func (r *rehearsal) revision(k int) uint64 {
+	var list coordinationv1.LeaseList
+	_ = r.request(k, "GET", func(q *rest.Request) error { return q.Do(r.t.Context()).Into(&list) })
+	revision, _ := strconv.ParseUint(list.ResourceVersion, 10, 64)
+	return revision
 }
 
 // request makes one attempt at the node on host k, without a load balancer.
