@@ -70,12 +70,18 @@ func (r *rehearsal) requireVerdict(verdict string) {
 
 // withHost2Down runs steps while host2 is powered off. They are not expected to succeed.
 func (r *rehearsal) withHost2Down(steps ...string) {
+	recoveredAlone := slices.Equal(r.serving, []int{2})
 	r.powerOff(2)
 	r.observe()
 	for _, step := range steps {
 		r.do(impatient(step))
 	}
 	r.powerOn(2)
+	if recoveredAlone { // the page says to start the nodes for which it waits
+		r.requireVerdict("NOT SERVING: n2 has restarted after a recovery or restore")
+		r.run("for host in host1 host3; do ssh -t $host sudo systemctl start leasehold; done")
+		r.serving = []int{2}
+	}
 	r.observe()
 }
 
