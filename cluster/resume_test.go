@@ -110,6 +110,8 @@ func TestARestartResumesOnceTheOldHostsShowThatTheyHaveNotServed(t *testing.T) {
 		v.reopen(addresses, "c", "a")
 		v.awaitNotReady("a", "was replaced")
 		v.awaitNotReady("c", "waiting for the former members at "+addresses["b"]+",")
+		_, err := v.recovery("b", addresses).Rejoin(longContext(t), false)
+		assert.ErrorContains(t, err, "c has restarted, and waits for the old nodes")
 		v.reopen(addresses, "b")
 		v.awaitReady("c")
 		assert.True(t, v.hasObject("c", "recovered"))

@@ -34,7 +34,7 @@ type Record struct {
 	Diverged map[string]string `json:"diverged,omitempty"` // incarnations by ID; the evidence goes when logs are compacted
 
 	ReplacedBy string `json:"replacedBy,omitempty"` // ID of the cluster that Succeeds this node's; never cleared
-	YieldedTo  string `json:"yieldedTo,omitempty"`  // a node of another cluster that has served while this restored one was down; never cleared
+	YieldedTo  string `json:"yieldedTo,omitempty"`  // a node of another cluster that has served since this one was restored; never cleared
 	Reverted   uint64 `json:"reverted,omitempty"`   // the last term of which this node, as its leader, has lost entries
 }
 
@@ -126,9 +126,9 @@ func (p *Peers) Yielded() error {
 	if !p.yielded.Load() {
 		return nil
 	}
-	return fmt.Errorf("another cluster (%s) has served while this recovered or restored cluster was down, so this node stays out and keeps its data. "+
-		"To keep the other cluster's writes, stop this node and run `leasehold repair --config --abandon-recovery`. "+
-		"To keep this node's writes, stop all nodes and run `leasehold recover --config --force` here", p.Record().YieldedTo)
+	return fmt.Errorf("another cluster (%s) has served since this cluster was recovered or restored, so this node stays out and keeps its data. "+
+		"To keep the other cluster's writes, stop this node and run `leasehold repair --abandon-recovery`. "+
+		"To keep this node's writes, stop all nodes and run `leasehold recover --force` here. `leasehold status` has the whole commands", p.Record().YieldedTo)
 }
 
 // Abstain sets Record.Reverted, unless the witness that has the lost entries has diverged.

@@ -19,6 +19,9 @@ func recoveryAdvice(nodes []admin.Node) (from, advice string) {
 	if len(replaced) > 0 && len(clusterIDs(answered(nodes))) == 1 {
 		return "", fmt.Sprintf("A recovery or restore replaced this cluster with a new one. No node of the new cluster responded.\nIf all the new nodes are lost, restore a backup, or repeat the recovery with --force on %s, which has the newest log of the old cluster.\nEither way, you lose any writes that exist only in the new cluster.", slices.MaxFunc(replaced, compareLogs).ID)
 	}
+	if slices.ContainsFunc(nodes, func(n admin.Node) bool { return n.Prepared }) { // a recovery is in progress
+		return "", ""
+	}
 	if len(survivors) == 0 || anyReady(survivors) || len(clusterIDs(survivors)) > 1 || len(logConflicts(survivors)) > 0 {
 		return "", ""
 	}

@@ -51,6 +51,7 @@ func TestStatusNamesTheNodeToRecoverFrom(t *testing.T) {
 		"nodes without data":    {func(n []admin.Node) { empty(&n[0]); empty(&n[4]) }, "n4", "^NOT SERVING: 0 of 5"},
 		"their writes are lost": {func(n []admin.Node) { empty(&n[4]) }, "n4", "(?s)only n1, n2, n3, n5 would.*\nn5 responded without a log.*replaced-TIME"},
 		"no node has data":      {func(n []admin.Node) { empty(&n[3]); empty(&n[4]) }, "", ""},
+		"a prepared node":       {func(n []admin.Node) { empty(&n[3]); n[3].Prepared = true }, "", "^NOT SERVING: n4 has not started its recovered"},
 		"a quorum responds":     {third, "", ""},
 		"a reverted leader":     {func(n []admin.Node) { third(n); n[0].Reverted = true }, "n4", ""},
 		"it has the newest log": {func(n []admin.Node) { n[3].Reverted = true }, "n4", "add --force"},

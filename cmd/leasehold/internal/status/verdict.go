@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cmd/internal/admin"
 )
 
@@ -60,11 +61,15 @@ func verdict(nodes []admin.Node) (sentence string, good bool) {
 	} else if len(s.silent) > 0 && len(s.unlisted) > 0 {
 		limits += fmt.Sprintf("; the kubeconfig has no context for these members: %s. If you replaced a node, %s", strings.Join(s.unlisted, ", "), updateKubeconfig)
 	}
+	prepared := slices.IndexFunc(known, func(n admin.Node) bool { return n.Prepared })
 	switch {
+	case prepared >= 0 && s.ready == 0:
+		return fmt.Sprintf("NOT SERVING: %s has not started its recovered or restored cluster yet, which takes at least %s; see below",
+			known[prepared].ID, cluster.FormerHoldersWait), false
 	case s.leader == "" && s.members == 0:
 		awaited := "see below"
 		if len(s.silent) > 0 {
-			awaited = "start " + strings.Join(s.silent, ", ") + ". Do not start them if you have just recovered or restored one node as a single-node cluster"
+			awaited = "start " + strings.Join(s.silent, ", ")
 		}
 		return "NOT SERVING: the cluster has not formed yet. It will form once all its members are running; " + awaited, false
 	case s.leader == "" && len(s.missing) == 0:
