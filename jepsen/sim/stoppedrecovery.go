@@ -68,7 +68,7 @@ func (s *twoSides) startInAnyOrder(withRecovered bool) {
 	t.rand.Shuffle(len(hosts), func(a, b int) { hosts[a], hosts[b] = hosts[b], hosts[a] })
 	for _, i := range hosts {
 		if !i.up() {
-			s.oldRanAlone = s.oldRanAlone || i != s.recovered && t.call(s.recovered.name, time.Second, running) != nil
+			s.oldRanAlone = s.oldRanAlone || i != s.recovered && t.call(s.recovered.name, time.Second, identifiable) != nil
 			i.release()
 			s.run(pick(t.rand, 0, 0, 300*ms, 2*time.Second, 8*time.Second))
 		}
@@ -206,4 +206,11 @@ func (s *twoSides) chooseRecovered(seed *fsm.State) {
 	t.await(time.Now().Add(patience), "check failed after a repeated recovery", func() error { return t.allReplaced(s.old) })
 }
 
-func running(context.Context, *process) error { return nil }
+// identifiable returns nil if a node can tell the old nodes which cluster has replaced theirs. After a crash in its first second, it learns that ID
+// only when it has elected itself again.
+func identifiable(_ context.Context, p *process) error {
+	if p.node.Summary().Cluster == "" {
+		return errors.New("the node does not know its cluster ID")
+	}
+	return nil
+}
