@@ -62,8 +62,8 @@ type Node struct {
 	lastJoinIndex        uint64        // the highest joinIndex that this leader has sent to a joining node; guarded by memberChangeLock
 	joinIndex            atomic.Uint64 // after a join, the log index that this node must reach before it may stand for election; otherwise 0
 
-	transferring   atomic.Bool  // a leadership transfer is in progress
-	revisionRaises atomic.Int32 // the attempts to raise the revision that are in progress; see exceedRevision
+	transferring atomic.Bool   // a leadership transfer is in progress
+	floorRaised  chan struct{} // capacity 1: wakes keepAboveFloor
 
 	// The member list and applied index that were in the data directory at startup. They never change.
 	membersAtStart datadir.Members

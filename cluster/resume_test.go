@@ -96,9 +96,13 @@ func TestARestartBeforeTheOldHostsWaitsForThem(t *testing.T) {
 		assert.ElementsMatch(t, []string{addresses["a"], addresses["b"]}, v.nodes["c"].Status().FormerAwaited)
 		v.reopen(addresses, "a") // it has no leader, but its log shows that it had one
 		v.awaitNotReady("c", staysOut)
-		v.reopen(addresses, "b")
+		v.awaitNotReady("a", "raising the revision")
+		time.Sleep(3 * time.Second) // a stores that
+		v.close("a", "c")
+		v.reopen(addresses, "a", "b")
+		v.awaitReady("b")
+		assert.Greater(t, v.nodes["b"].State().Revision(), highest, "from the first write on")
 		v.awaitReady("a")
-		assert.Greater(t, v.nodes["a"].State().Revision(), highest, "from the first write on")
 		assert.True(t, v.hasObject("a", "meanwhile"))
 	})
 }
@@ -380,7 +384,8 @@ func TestEveryRestoreWaitsForTheFormerHolders(t *testing.T) {
 	})
 }
 
-// testdata/yield.zip has the directory of a recovered node c, before and after it yielded. It was recovered from a cluster at these addresses.
+// testdata/yield.zip has directories of nodes whose old cluster had these addresses: a recovered node before and after it yielded, one that has
+// shrunk again after it had three members, and an old node that has yet to raise its revision.
 func TestStoredDirectoriesOfARestartOpen(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		archive, err := zip.OpenReader("testdata/yield.zip")
@@ -389,15 +394,22 @@ func TestStoredDirectoriesOfARestartOpen(t *testing.T) {
 		root := t.TempDir()
 		require.NoError(t, os.CopyFS(root, archive))
 		addresses := map[string]string{"a": "127.0.0.1:1025", "b": "127.0.0.1:1026", "c": "127.0.0.1:1027"}
-		v := newTLSCluster(t, "c")
-		for dir, reason := range map[string]string{"recovered": "waiting for the former members", "yielded": staysOut} {
-			v.dirs["c"] = filepath.Join(root, dir)
-			v.open("c", listenAt(t, addresses["c"]), addresses, func(c *cluster.Config) {
+		v := newTLSCluster(t, "a", "c")
+		open := func(id, dir string) {
+			v.close(id)
+			v.dirs[id] = filepath.Join(root, dir)
+			v.open(id, listenAt(t, addresses[id]), addresses, func(c *cluster.Config) {
 				c.Simulation.Dial = func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
 			})
+		}
+		for dir, reason := range map[string]string{"recovered": "waiting for the former members", "yielded": staysOut} {
+			open("c", dir)
 			v.awaitNotReady("c", reason)
 			require.Eventually(t, func() bool { return stored(v.nodes["c"], "recovered") != "" }, clustertest.Patience, 10*time.Millisecond)
-			v.close("c")
 		}
+		open("c", "shrunk")
+		assert.True(t, v.hasObject("c", "recovered"))
+		open("a", "below")
+		v.awaitNotReady("a", "raising the revision")
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -160,6 +161,51 @@ func TestADrillOnAFormerHostDoesNotStopACompletedRecovery(t *testing.T) {
 		g.awaitReady("a")
 		g.close("c", "d", "e")
 		g.restart("c", "d", "e")
+		time.Sleep(10 * time.Second)
+		g.put("c", "later")
+	})
+}
+
+func TestADrillOfABackupFromBeforeTheRecoveryDoesNotStopACompletedOne(t *testing.T) {
+	skip.Slow(t)
+	simulate(t, func(t *testing.T) {
+		g := withGrownCluster(t, "d", "e")
+		_, oldCluster, _ := strings.Cut(g.nodes["c"].Ancestry(), ",")
+		g.restoreInto("a", only(g.old, "a"), g.nodes["c"], oldCluster)
+		g.reopen(only(g.old, "a"), "a")
+		g.awaitReady("a")
+		time.Sleep(10 * time.Second)
+		g.put("c", "beside the drill")
+		g.close("c", "d", "e")
+		g.restart("c", "d", "e")
+		time.Sleep(10 * time.Second)
+		g.put("c", "later")
+	})
+}
+
+func TestACompletedRecoverySuspendsAReinstalledFormerHost(t *testing.T) {
+	skip.Slow(t)
+	simulate(t, func(t *testing.T) {
+		g := withGrownCluster(t, "d", "e")
+		g.dirs["a"] = t.TempDir()
+		g.reopen(only(g.old, "a"), "a")
+		g.awaitNotReady("a", "bootstrapped its own cluster")
+		g.neverServes("a")
+		g.put("c", "later")
+	})
+}
+
+// The flags of c still list a and b.
+func TestACompletedRecoveryWaitsForNobodyAfterItHasShrunk(t *testing.T) {
+	skip.Slow(t)
+	simulate(t, func(t *testing.T) {
+		g := withGrownCluster(t, "d", "e")
+		time.Sleep(3 * time.Second) // the nodes store what they know
+		g.close("e")
+		_, err := g.nodes["c"].RemoveMember(longContext(t), "e", false)
+		require.NoError(t, err)
+		g.close("c", "d")
+		g.restart("c", "d")
 		time.Sleep(10 * time.Second)
 		g.put("c", "later")
 	})

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 // revisionSession is the reserved node name of the session in which raiseRevision commits. See also package lineage.
 const revisionSession = "\x02"
 
-var errRaisingRevision = fmt.Errorf("raising the revision above the fencing tokens of a recovered or restored cluster that no longer serves%.0w", ErrUnavailable)
+var errRaisingRevision = fmt.Errorf("raising the revision above the fencing tokens of a recovered or restored cluster that no longer serves; this needs a quorum%.0w", ErrUnavailable)
 
 // revisionFloor returns the value for query.RevisionFloor. A forced recovery at another address may be a drill, which must not affect production.
 func (n *Node) revisionFloor() uint64 {
@@ -27,22 +28,49 @@ func (n *Node) revisionFloor() uint64 {
 }
 
 // exceedRevision makes this cluster's revision higher than floor, the last revision of a cluster that has yielded to it. It returns at once, and the
-// node rejects requests until the attempt has ended. The other cluster's next probe repeats a failed attempt.
+// node rejects requests until then, also after a restart.
 func (n *Node) exceedRevision(floor uint64) {
-	if n.raft() == nil || n.peers.Replaced() != nil || n.peers.Yielded() != nil || !needsRaise(n.State(), floor) {
-		return
+	if n.raft() != nil && n.peers.Replaced() == nil && n.peers.Yielded() == nil && needsRaise(n.State(), floor) {
+		n.peers.RaiseFloor(floor)
+		signal(n.floorRaised)
 	}
-	n.revisionRaises.Add(1)
-	n.tasks.Go(func() {
-		defer n.revisionRaises.Add(-1)
-		ctx, cancel := context.WithTimeout(n.ctx, probeTimeout)
-		defer cancel()
-		if _, err := n.retryMemberRequest(ctx, memberRequest{Op: memberRevision, Revision: floor}); err != nil {
-			n.logger.Debug("failed to raise the revision", "error", err)
-			return
+}
+
+// checkAboveFloor returns an error while the revision has yet to exceed that of a cluster that has yielded.
+func (n *Node) checkAboveFloor() error {
+	if floor := n.peers.Floor(); floor != 0 && needsRaise(n.State(), floor) {
+		return errRaisingRevision
+	}
+	return nil
+}
+
+// keepAboveFloor has the leader raise the revision whenever exceedRevision asks for that, until ctx is done.
+func (n *Node) keepAboveFloor(ctx context.Context) {
+	for ctx.Err() == nil {
+		floor := n.peers.Floor()
+		if floor == 0 {
+			select {
+			case <-ctx.Done():
+			case <-n.floorRaised:
+			}
+			continue
 		}
-		_ = n.machine.WaitRevision(ctx, floor+1) // after a timeout, reads still wait for the leader's commit index
-	})
+		// A leader of v0.7.0 refuses. This node then serves anyway, or a rolling upgrade could not go on.
+		if !needsRaise(n.State(), floor) || errors.Is(n.askToRaiseRevision(ctx, floor), ErrRefused) {
+			n.peers.ClearFloor(floor)
+			signal(n.readiness.wake)
+		}
+	}
+}
+
+// askToRaiseRevision returns when this node has applied the higher revision, or after an error or a timeout.
+func (n *Node) askToRaiseRevision(ctx context.Context, floor uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	if _, err := n.retryMemberRequest(ctx, memberRequest{Op: memberRevision, Revision: floor}); err != nil {
+		return err
+	}
+	return n.machine.WaitRevision(ctx, floor+1)
 }
 
 // needsRaise is false during a migration from or to etcd, because etcd then assigns the revisions.
@@ -52,8 +80,7 @@ func needsRaise(state *fsm.State, floor uint64) bool {
 
 // raiseRevision is exceedRevision on the leader. Like a recovery, it continues at the Unix time in microseconds, and makes watchers list again.
 func (n *Node) raiseRevision(ctx context.Context, floor uint64) error {
-	n.revisionRaises.Add(1) // each write in between would make the commands fail
-	defer n.revisionRaises.Add(-1)
+	n.exceedRevision(floor) // this stops new writes, each of which would make the commands fail
 	for state := n.State(); needsRaise(state, floor); state = n.State() {
 		if err := n.raiseLevel(ctx, fsm.LevelMove); err != nil {
 			return err

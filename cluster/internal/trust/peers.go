@@ -21,6 +21,7 @@ type Peers struct {
 	changed  chan struct{} // capacity 1
 	replaced atomic.Bool   // record.ReplacedBy is set; every request reads it
 	yielded  atomic.Bool   // likewise for record.YieldedTo
+	floor    atomic.Uint64 // likewise, a copy of record.Floor
 
 	mu       sync.Mutex // guards what follows
 	record   Record
@@ -35,6 +36,8 @@ type Record struct {
 
 	ReplacedBy string `json:"replacedBy,omitempty"` // ID of the cluster that Succeeds this node's; never cleared
 	YieldedTo  string `json:"yieldedTo,omitempty"`  // a node of another cluster that has served since this one was restored; never cleared
+	Regrown    bool   `json:"regrown,omitempty"`    // this node has seen its restored cluster with three members; never cleared
+	Floor      uint64 `json:"floor,omitempty"`      // a revision of a cluster that has yielded, until this node's cluster has exceeded it
 	Reverted   uint64 `json:"reverted,omitempty"`   // the last term of which this node, as its leader, has lost entries
 }
 
@@ -58,6 +61,7 @@ func NewPeers(stored Record, lasts time.Duration) *Peers {
 	}
 	p.replaced.Store(stored.ReplacedBy != "")
 	p.yielded.Store(stored.YieldedTo != "")
+	p.floor.Store(stored.Floor)
 	return p
 }
 
@@ -129,6 +133,40 @@ func (p *Peers) Yielded() error {
 	return fmt.Errorf("another cluster (%s) has served since this cluster was recovered or restored, so this node stays out and keeps its data. "+
 		"To keep the other cluster's writes, stop this node and run `leasehold repair --abandon-recovery`. "+
 		"To keep this node's writes, stop all nodes and run `leasehold recover --force` here. `leasehold status` has the whole commands", p.Record().YieldedTo)
+}
+
+// NoteRegrown sets Record.Regrown.
+func (p *Peers) NoteRegrown() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.record.Regrown = true
+}
+
+// Floor returns Record.Floor.
+func (p *Peers) Floor() uint64 { return p.floor.Load() }
+
+// RaiseFloor sets Record.Floor, unless that is higher already.
+func (p *Peers) RaiseFloor(revision uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if revision > p.record.Floor {
+		p.setFloor(revision)
+	}
+}
+
+// ClearFloor resets Record.Floor, unless it has risen above revision.
+func (p *Peers) ClearFloor(revision uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if revision >= p.record.Floor {
+		p.setFloor(0)
+	}
+}
+
+func (p *Peers) setFloor(revision uint64) {
+	p.record.Floor = revision
+	p.floor.Store(revision)
+	p.signal()
 }
 
 // Abstain sets Record.Reverted, unless the witness that has the lost entries has diverged.
@@ -241,7 +279,11 @@ func (c *Condition) Set(reason error) { c.SetAtLeast(0, reason) }
 
 // SetAtLeast is Set for an error that may have to last longer than usual.
 func (c *Condition) SetAtLeast(duration time.Duration, reason error) {
-	c.current.Store(&expiring{reason, time.Now().Add(max(duration, c.lasts))})
+	until := time.Now().Add(max(duration, c.lasts))
+	if last := c.current.Load(); last != nil && last.until.After(until) {
+		until = last.until
+	}
+	c.current.Store(&expiring{reason, until})
 }
 
 // Err returns the error, or nil once it has expired.
