@@ -64,7 +64,7 @@ func (n *Node) delayFirstStart(ctx context.Context, until time.Time) {
 
 func (n *Node) blockIfRestoreHasRival(ctx context.Context) error {
 	return n.blockIfRivalFound(ctx, "this node will not start a new cluster, because there would be two. Either node %s was also restored or recovered, or it reports that the old cluster has a leader again or newer data. "+
-		"To join that node's cluster, stop this node and run `leasehold repair --config` (add --join if the cluster has new addresses). "+
+		"To join that node's cluster, stop this node and run `leasehold repair` with --config and an administrator's --kubeconfig (add --join if the cluster has new addresses). "+
 		"If that cluster has no quorum, first run `leasehold recover` on the node that `leasehold status` recommends. "+
 		"To discard that cluster's writes instead, stop its nodes and repeat the recovery or restore")
 }

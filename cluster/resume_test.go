@@ -158,6 +158,43 @@ func TestANodeThatListsNoOtherRestartsAloneButDoesNotWin(t *testing.T) {
 	})
 }
 
+func TestARestartYieldsToOldNodesThatServeAlthoughTheyWereRemovedAndRevoked(t *testing.T) {
+	skip.Slow(t)
+	simulate(t, func(t *testing.T) {
+		v, addresses, highest := withStoppedRecovery(t)
+		v.revoke("a", "c")
+		v.revoke("b", "c")
+		v.reopen(addresses, "a", "b")
+		v.put("a", "meanwhile")
+		v.reopen(only(addresses, "c"), "c")
+		v.neverServes("c")
+		v.awaitRevisionAbove("a", highest)
+		assert.True(t, v.hasObject("a", "meanwhile"))
+	})
+}
+
+func TestANodeWithoutAConfigurationFileWaitsForTheFormerMembersUnlessJoinOmitsThem(t *testing.T) {
+	skip.Slow(t)
+	simulate(t, func(t *testing.T) {
+		v, addresses := withWrite(t)
+		v.close("a", "b", "c")
+		old, alone := v.dirs["c"], only(addresses, "c")
+		v.dirs["c"] = t.TempDir()
+		r := v.recovery("c", alone)
+		r.InPlace = false
+		_, err := r.FromData(longContext(t), old, backup.Manifest{})
+		require.NoError(t, err)
+		v.reopen(alone, "c")
+		v.awaitReady("c")
+		v.close("c")
+		v.reopen(alone, "c")
+		v.awaitNotReady("c", "waiting for the former members")
+		v.close("c")
+		v.open("c", listenAt(t, addresses["c"]), alone, func(c *cluster.Config) { c.Join = []string{addresses["c"]} })
+		v.awaitReady("c")
+	})
+}
+
 func TestARestoredSingleNodeClusterRestartsAtOnceButYieldsToALaterCluster(t *testing.T) {
 	skip.UnderRace(t)
 	simulate(t, func(t *testing.T) {
@@ -385,7 +422,7 @@ func TestEveryRestoreWaitsForTheFormerHolders(t *testing.T) {
 }
 
 // testdata/yield.zip has directories of nodes whose old cluster had these addresses: a recovered node before and after it yielded, one that has
-// shrunk again after it had three members, and an old node that has yet to raise its revision.
+// shrunk again after it had three members, one that was recovered without a configuration file, and an old node that has yet to raise its revision.
 func TestStoredDirectoriesOfARestartOpen(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		archive, err := zip.OpenReader("testdata/yield.zip")
@@ -395,10 +432,11 @@ func TestStoredDirectoriesOfARestartOpen(t *testing.T) {
 		require.NoError(t, os.CopyFS(root, archive))
 		addresses := map[string]string{"a": "127.0.0.1:1025", "b": "127.0.0.1:1026", "c": "127.0.0.1:1027"}
 		v := newTLSCluster(t, "a", "c")
+		listed := addresses
 		open := func(id, dir string) {
 			v.close(id)
 			v.dirs[id] = filepath.Join(root, dir)
-			v.open(id, listenAt(t, addresses[id]), addresses, func(c *cluster.Config) {
+			v.open(id, listenAt(t, addresses[id]), listed, func(c *cluster.Config) {
 				c.Simulation.Dial = func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
 			})
 		}
@@ -411,5 +449,8 @@ func TestStoredDirectoriesOfARestartOpen(t *testing.T) {
 		assert.True(t, v.hasObject("c", "recovered"))
 		open("a", "below")
 		v.awaitNotReady("a", "raising the revision")
+		listed = only(addresses, "c")
+		open("c", "unlisted")
+		v.awaitNotReady("c", "waiting for the former members")
 	})
 }

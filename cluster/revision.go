@@ -14,7 +14,8 @@ import (
 // revisionSession is the reserved node name of the session in which raiseRevision commits. See also package lineage.
 const revisionSession = "\x02"
 
-var errRaisingRevision = fmt.Errorf("raising the revision above the fencing tokens of a recovered or restored cluster that no longer serves; this needs a quorum%.0w", ErrUnavailable)
+var errRaisingRevision = fmt.Errorf("waiting for a majority of the members, and then raising the revision above the fencing tokens of a recovered or restored cluster that no longer serves: "+
+	"if this persists, start the other members%.0w", ErrUnavailable)
 
 // revisionFloor returns the value for query.RevisionFloor. A forced recovery at another address may be a drill, which must not affect production.
 func (n *Node) revisionFloor() uint64 {

@@ -97,7 +97,7 @@ func (r *repairing) checkRunning(ctx context.Context, node cluster.Directory) er
 		nodes, err := admin.AskLocally(ctx, r.dir)
 		for _, n := range nodes {
 			if n.ID == r.id && n.Ready {
-				return fmt.Errorf("%s is running, and its cluster is serving, so it needs no repair. To move the node to a cluster created by a recovery or restore, first stop all the old nodes", r.id)
+				return fmt.Errorf("%s is running, and its cluster is serving, so it needs no repair. After a recovery or restore, it has either joined the new cluster already, or the old nodes still serve and must all be stopped first", r.id)
 			} else if n.ID == r.id {
 				for _, member := range n.Members {
 					node.Join = append(node.Join, member.Address)
