@@ -159,6 +159,7 @@ func TestADrillOnAFormerHostDoesNotStopACompletedRecovery(t *testing.T) {
 		g.restoreInto("a", only(g.old, "a"), g.nodes["c"], g.nodes["c"].Ancestry())
 		g.reopen(only(g.old, "a"), "a")
 		g.awaitReady("a")
+		g.put("c", "beside the drill")
 		g.close("c", "d", "e")
 		g.restart("c", "d", "e")
 		time.Sleep(10 * time.Second)
@@ -183,6 +184,20 @@ func TestADrillOfABackupFromBeforeTheRecoveryDoesNotStopACompletedOne(t *testing
 	})
 }
 
+func TestACompletedRecoveryYieldsToALaterOneThatBeganWhileItWasDown(t *testing.T) {
+	skip.Slow(t)
+	simulate(t, func(t *testing.T) {
+		g := withGrownCluster(t, "d", "e")
+		g.close("c", "d", "e")
+		require.NoError(t, g.recoverFrom("a", g.old, false))
+		g.restart("a")
+		g.put("a", "later")
+		g.restart("c", "d", "e")
+		g.neverServes("c", "d", "e")
+		assert.True(t, g.hasObject("a", "later"))
+	})
+}
+
 func TestACompletedRecoverySuspendsAReinstalledFormerHost(t *testing.T) {
 	skip.Slow(t)
 	simulate(t, func(t *testing.T) {
@@ -195,17 +210,24 @@ func TestACompletedRecoverySuspendsAReinstalledFormerHost(t *testing.T) {
 	})
 }
 
-// The flags of c still list a and b.
+// The flags still list a and b, and f joins after the cluster has shrunk.
 func TestACompletedRecoveryWaitsForNobodyAfterItHasShrunk(t *testing.T) {
 	skip.Slow(t)
 	simulate(t, func(t *testing.T) {
-		g := withGrownCluster(t, "d", "e")
+		g := withRecoveredNode(t, "d", "e", "f")
+		g.reopen(g.old, "c")
+		g.grow("d", "e")
 		time.Sleep(3 * time.Second) // the nodes store what they know
-		g.close("e")
-		_, err := g.nodes["c"].RemoveMember(longContext(t), "e", false)
-		require.NoError(t, err)
-		g.close("c", "d")
-		g.restart("c", "d")
+		for _, id := range []string{"e", "d"} {
+			_, err := g.nodes["c"].RemoveMember(longContext(t), id, true)
+			require.NoError(t, err)
+			g.close(id)
+		}
+		g.grow("f")
+		time.Sleep(3 * time.Second)
+		g.close("c", "f")
+		g.restart("c")
+		g.open("f", listenAt(t, g.joined["f"]), nil, func(c *cluster.Config) { c.Join = []string{g.old["a"], g.old["b"], g.old["c"]} })
 		time.Sleep(10 * time.Second)
 		g.put("c", "later")
 	})

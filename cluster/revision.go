@@ -56,11 +56,16 @@ func (n *Node) keepAboveFloor(ctx context.Context) {
 			}
 			continue
 		}
-		// A leader of v0.7.0 refuses. This node then serves anyway, or a rolling upgrade could not go on.
-		if !needsRaise(n.State(), floor) || errors.Is(n.askToRaiseRevision(ctx, floor), ErrRefused) {
-			n.peers.ClearFloor(floor)
-			signal(n.readiness.wake)
+		if needsRaise(n.State(), floor) {
+			err := n.askToRaiseRevision(ctx, floor)
+			if !errors.Is(err, ErrRefused) {
+				continue
+			}
+			// A leader of v0.7.0 refuses. This node then serves anyway, or a rolling upgrade could not go on.
+			n.logger.Warn("fencing tokens stay below those of a recovered or restored cluster: upgrade the leader", "error", err)
 		}
+		n.peers.ClearFloor(floor)
+		signal(n.readiness.wake)
 	}
 }
 

@@ -36,7 +36,7 @@ type Record struct {
 
 	ReplacedBy string `json:"replacedBy,omitempty"` // ID of the cluster that Succeeds this node's; never cleared
 	YieldedTo  string `json:"yieldedTo,omitempty"`  // a node of another cluster that has served since this one was restored; never cleared
-	Regrown    bool   `json:"regrown,omitempty"`    // this node has seen its restored cluster with three members; never cleared
+	Regrown    bool   `json:"regrown,omitempty"`    // this node's restored cluster has had three members; never cleared
 	Floor      uint64 `json:"floor,omitempty"`      // a revision of a cluster that has yielded, until this node's cluster has exceeded it
 	Reverted   uint64 `json:"reverted,omitempty"`   // the last term of which this node, as its leader, has lost entries
 }
@@ -279,11 +279,15 @@ func (c *Condition) Set(reason error) { c.SetAtLeast(0, reason) }
 
 // SetAtLeast is Set for an error that may have to last longer than usual.
 func (c *Condition) SetAtLeast(duration time.Duration, reason error) {
-	until := time.Now().Add(max(duration, c.lasts))
-	if last := c.current.Load(); last != nil && last.until.After(until) {
-		until = last.until
+	for {
+		last, next := c.current.Load(), &expiring{reason, time.Now().Add(max(duration, c.lasts))}
+		if last != nil && last.until.After(next.until) {
+			next.until = last.until
+		}
+		if c.current.CompareAndSwap(last, next) {
+			return
+		}
 	}
-	c.current.Store(&expiring{reason, until})
 }
 
 // Err returns the error, or nil once it has expired.
