@@ -201,16 +201,18 @@ func TestASingleNodeThatWasRecoveredOnANewHostRestartsByItself(t *testing.T) {
 		v := newTLSCluster(t, "a")
 		v.bootstrapSingleNode()
 		v.close("a")
-		old, moved := v.dirs["a"], map[string]string{"a": "127.0.0.1:1"}
-		v.dirs["a"] = t.TempDir()
-		r := v.recovery("a", moved)
-		r.InPlace = false
-		_, err := r.FromData(longContext(t), old, backup.Manifest{})
-		require.NoError(t, err)
-		for range 2 {
-			v.reopen(moved, "a")
-			v.awaitReady("a")
-			v.close("a")
+		for _, address := range []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"} {
+			old, moved := v.dirs["a"], map[string]string{"a": address}
+			v.dirs["a"] = t.TempDir()
+			r := v.recovery("a", moved)
+			r.InPlace = false
+			_, err := r.FromData(longContext(t), old, backup.Manifest{})
+			require.NoError(t, err)
+			for range 2 {
+				v.reopen(moved, "a")
+				v.awaitReady("a")
+				v.close("a")
+			}
 		}
 	})
 }

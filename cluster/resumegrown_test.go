@@ -192,8 +192,13 @@ func TestACompletedRecoveryYieldsToALaterOneThatBeganWhileItWasDown(t *testing.T
 		require.NoError(t, g.recoverFrom("a", g.old, false))
 		g.restart("a")
 		g.put("a", "later")
-		g.restart("c", "d", "e")
+		g.close("a")
+		g.restart("a", "c", "d", "e")
+		g.awaitNotReady("c", staysOut)
+		g.awaitNotReady("a", "waiting for the former members") // and does not take their election for service
 		g.neverServes("c", "d", "e")
+		g.restart("b")
+		g.awaitReady("a")
 		assert.True(t, g.hasObject("a", "later"))
 	})
 }
