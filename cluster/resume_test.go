@@ -349,6 +349,7 @@ func TestANodeThatStoppedForASuccessorThatThenYieldedRejoinsItsCluster(t *testin
 		_, err = v.nodes["b"].RemoveMember(longContext(t), "a", false)
 		require.NoError(t, err)
 		v.reopen(addresses, "a")
+		v.awaitReady("a")
 		assert.True(t, v.hasObject("a", "meanwhile"))
 	})
 }
