@@ -49,7 +49,7 @@ newest: newest-programs ## Test the newest client-go, leaselock with it, and the
 	cd $(KUBE) && LEASEHOLD_KUBETEST_BIN=$(NEW_DIR) $(GOTEST) -count=1 -v -timeout 30m -run '^TestJoined$$|^TestALiveMove/^Built$$' .
 
 chart-test: ## Render the Helm chart and validate it; as root, run its pods as processes
-	cd $(CHART) && $(GOTEST) -v -count=1 -parallel 8 .
+	cd $(CHART) && $(GOTEST) -v -count=1 -parallel 24 .
 
 bin/control-plane/bin/helm:
 	micromamba create -q -y -p $(CURDIR)/bin/control-plane -c conda-forge kubernetes-server=1.34.3 kubernetes-client=1.34.3 kubernetes-helm=4.2.0 etcd
@@ -59,6 +59,11 @@ cert-manager-test: cert-manager-programs $(if $(KUBE_BIN),,bin/control-plane/bin
 	cd $(CHART) && PATH="$(abspath $(or $(KUBE_BIN),bin/control-plane/bin)):$$PATH" LEASEHOLD_CHART_CERT_MANAGER=$(CURDIR)/bin/cert-manager \
 		$(GOTEST) -v -count=1 -parallel 2 -timeout 30m -run '^TestWithCertManager' .
 
+rollout-test: $(if $(KUBE_BIN),,bin/control-plane/bin/helm) ## Test a stuck rollout of the chart with the StatefulSet controllers of Kubernetes 1.34 and 1.37 (needs the same as cert-manager-test)
+	cd $(KUBE) && $(GO) build -o $(CURDIR)/bin/test/ ./statefulsets
+	cd $(CHART) && PATH="$(abspath $(or $(KUBE_BIN),bin/control-plane/bin)):$$PATH" LEASEHOLD_CHART_STATEFULSETS=$(CURDIR)/bin/test/statefulsets \
+		$(GOTEST) -v -count=1 -parallel 2 -timeout 30m -run '^TestAStuckRollout' .
+
 cert-manager-programs: ## Build cert-manager's controllers as bin/cert-manager/certmanager, and copy its CRDs to bin/cert-manager/crds.yaml
 	cd $(ISSUER) && $(GO) build -o $(CURDIR)/bin/cert-manager/ .
 	cd $(ISSUER) && cat "$$($(GO) list -m -f '{{.Dir}}' github.com/cert-manager/cert-manager)"/deploy/crds/*.yaml > $(CURDIR)/bin/cert-manager/crds.yaml
@@ -67,4 +72,4 @@ kubeadm: ## Run the guides in docs/migrate and the Helm chart on kubeadm cluster
 	KUBE_BIN=$(KUBE_BIN) $(KUBE)/kubeadm/provide.sh bin/kubeadm
 	$(MAKE) release PLATFORMS=linux/$(ARCH)
 	cd $(KUBE) && LEASEHOLD_KUBEADM_PROGRAMS=$(CURDIR)/bin/kubeadm LEASEHOLD_KUBEADM_KEEP=$(abspath $(KEEP)) \
-		$(GOTEST) -count=1 -v -timeout 4h $(KUBEFLAGS) -run '^Test($(SETUPS))$$/^($(PARTS))$$' ./kubeadm
+		$(GOTEST) -count=1 -v -timeout 6h $(KUBEFLAGS) -run '^Test($(SETUPS))$$/^($(PARTS))$$' ./kubeadm

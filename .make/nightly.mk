@@ -2,8 +2,8 @@
 
 ##@ Long runs
 
-NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-deliveries nightly-fuzz nightly-darwin nightly-kubernetes newest kubeadm fleet host-loss handovers procedures runbooks cert-manager-test
-nightly: ## Run each nightly-... target, newest, kubeadm, fleet, host-loss, handovers, procedures, runbooks and cert-manager-test; continues after a failure
+NIGHTLY := nightly-race nightly-e2e nightly-release nightly-sim nightly-deliveries nightly-fuzz nightly-darwin nightly-kubernetes newest kubeadm fleet host-loss handovers procedures runbooks cert-manager-test rollout-test
+nightly: ## Run each nightly-... target, newest, kubeadm, fleet, host-loss, handovers, procedures, runbooks, cert-manager-test and rollout-test; continues after a failure
 	$(MAKE) -k $(NIGHTLY)
 
 nightly-race: ## Run all tests of the main module three times under the race detector

@@ -8,7 +8,7 @@ test-server:
 	$(GO) build -buildvcs=false -ldflags='-s -w' -o $(SERVER).new ./cmd/leasehold
 	@cmp -s $(SERVER).new $(SERVER) || cp -p $(SERVER).new $(SERVER)
 
-WITH_SERVER := test test-extended conformance race e2e chart-test cert-manager-test install-test procedures runbooks deliveries newest nightly-race nightly-e2e
+WITH_SERVER := test test-extended conformance race e2e chart-test cert-manager-test rollout-test install-test procedures runbooks deliveries newest nightly-race nightly-e2e
 $(WITH_SERVER): test-server
 $(WITH_SERVER): export TEST_LEASEHOLD_BINARY := $(SERVER)
 

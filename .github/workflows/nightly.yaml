@@ -25,6 +25,7 @@ jobs:
           - procedures
           - runbooks
           - cert-manager-test
+          - rollout-test
           - vulncheck
     uses: ./.github/workflows/steps.yaml
     with:

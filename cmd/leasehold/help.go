@@ -51,7 +51,7 @@ var flagGroups = map[string][]help.Group{"leasehold serve": {
 	{Title: "Logging and Tracing", Names: "log-level log-format tracing-endpoint tracing-sampling-rate-per-million debug-listen"},
 	{Title: "Audit", Names: "audit-log-path audit-log-maxage audit-log-maxbackup audit-log-maxsize audit-log-omit-renewals"},
 	{Title: "Kubernetes Storage (etcd Port)", Names: "etcd-listen etcd-cert-file etcd-key-file etcd-client-ca-file etcd-client-names etcd-prefix"},
-	{Title: "Helm Chart", Names: "pod-uid pod-kubeconfig"},
+	{Title: "Helm Chart", Names: "pod-uid pod-kubeconfig pod-config"},
 	{Title: "Migration", Names: "move-etcd-endpoints move-etcd-cacert move-etcd-cert move-etcd-key"},
 	{Title: "Aggregated API", Names: `requestheader-client-ca-file requestheader-allowed-names requestheader-username-headers
 		requestheader-group-headers requestheader-uid-headers requestheader-extra-headers-prefix`},

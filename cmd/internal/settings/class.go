@@ -47,7 +47,7 @@ func table() []group {
 		{mayDiffer | listener, "debug-listen etcd-listen listen peer-listen"},
 		{mayDiffer | output, "data-dir pid-file"},
 		{mayDiffer | input, "config etcd-cert-file etcd-key-file move-etcd-cacert move-etcd-cert move-etcd-key peer-cert-file peer-key-file " +
-			"pod-kubeconfig tls-cert-file tls-private-key-file"},
+			"pod-config pod-kubeconfig tls-cert-file tls-private-key-file"},
 		{mayDiffer, "audit-log-maxage audit-log-maxbackup audit-log-maxsize audit-log-omit-renewals check history-bytes log-format log-level " +
 			"max-in-flight max-watches move-etcd-endpoints pod-uid promote-at quota-bytes shutdown-delay shutdown-grace snapshot-bytes " +
 			"tracing-endpoint tracing-sampling-rate-per-million trailing-bytes until-stdin-closes"},

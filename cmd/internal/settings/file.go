@@ -18,14 +18,15 @@ import (
 
 // fromFile sets the flags that no other source has set from a YAML file. A key that is no flag is an error: a mistyped limit
 // must not silently be the default.
-func fromFile(flags *pflag.FlagSet, path string) error {
+func fromFile(flags *pflag.FlagSet, file *pflag.Flag) error {
+	path := file.Value.String()
 	data, err := smallfile.Read(path)
 	if err != nil {
-		return &Fault{Flag: "config", Err: err}
+		return &Fault{Flag: file.Name, Err: err}
 	}
 	root, err := onlyDocument(path, data)
 	if err != nil {
-		return &Fault{Flag: "config", Err: err}
+		return &Fault{Flag: file.Name, Err: err}
 	}
 	if root == nil {
 		return nil
@@ -69,7 +70,7 @@ func onlyDocument(path string, data []byte) (*yaml.Node, error) {
 
 func fromKey(flags *pflag.FlagSet, key string, value *yaml.Node, source string) error {
 	flag := flags.Lookup(key)
-	if flag == nil || key == "config" || slices.Contains(commandLineOnly, key) {
+	if flag == nil || slices.Contains(fileFlags, key) || slices.Contains(commandLineOnly, key) {
 		if meant := alike(flags, key); meant != "" {
 			return &Fault{meant, source, fmt.Errorf("unknown key %q: did you mean %s?", key, meant)}
 		}

@@ -38,8 +38,11 @@ func (f *Fault) Unwrap() error { return f.Err }
 // commandLineOnly are flags that neither the environment nor the file may set, since they make the command do something else.
 var commandLineOnly = []string{"check", "help"}
 
-// Fill sets every flag that the command line does not set from the environment, and else from the YAML file that --config or
-// LEASEHOLD_CONFIG names. Empty variables and empty keys count as unset. The error joins all faults of both.
+// fileFlags name YAML files with settings, of which the first wins. No such file may name another.
+var fileFlags = []string{"config", "pod-config"}
+
+// Fill sets every flag that the command line does not set from the environment, and else from the YAML files that --config and
+// --pod-config name. Empty variables and empty keys count as unset. The error joins all faults of both.
 func Fill(flags *pflag.FlagSet, lookup func(name string) (string, bool)) error {
 	var faults []error
 	flags.VisitAll(func(flag *pflag.Flag) {
@@ -55,11 +58,11 @@ func Fill(flags *pflag.FlagSet, lookup func(name string) (string, bool)) error {
 			faults = append(faults, &Fault{flag.Name, Variable(flag.Name), err})
 		}
 	})
-	path, err := flags.GetString("config")
-	if err == nil && path != "" {
-		err = fromFile(flags, path)
+	for _, name := range fileFlags {
+		if flag := flags.Lookup(name); flag != nil && flag.Value.String() != "" {
+			faults = append(faults, fromFile(flags, flag))
+		}
 	}
-	faults = append(faults, err)
 	flags.VisitAll(func(flag *pflag.Flag) {
 		if err := filledIn(flag.Value.String()); err != nil {
 			faults = append(faults, &Fault{flag.Name, Source(flags, flag.Name), err})

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/assert"
@@ -39,8 +41,8 @@ func TestNoClusterFormsOnAVolumeWhoseRestoreHasFailed(t *testing.T) {
 	require.ErrorContains(t, prepare(), "its restore has failed")
 
 	require.NoError(t, Restore(p.Dir, func() error { return nil }))
-	require.NoError(t, prepare())
-	require.FileExists(t, p.path(restoredFile))
+	require.ErrorIs(t, prepare(), errAwaitingFormerHolders)
+	require.NoError(t, os.WriteFile(p.path(restoredFile), nil, 0o600))
 
 	require.ErrorIs(t, Restore(p.Dir, func() error { return os.ErrInvalid }), os.ErrInvalid)
 	assert.ErrorContains(t, prepare(), "its restore has failed", "the earlier restore is not what was asked for")
@@ -71,10 +73,31 @@ func TestNoClusterFormsUnlessTheKubeconfigListsThePod(t *testing.T) {
 	require.ErrorContains(t, err, "has no context for")
 	assert.True(t, empty)
 
-	empty, err = prepare(p.URL)
-	require.NoError(t, err)
-	assert.False(t, empty)
-	assert.FileExists(t, p.path("restored"))
+	_, err = prepare(p.URL)
+	require.ErrorIs(t, err, errAwaitingFormerHolders)
+}
+
+func TestAnEmptyClusterFormsOnlyAfterAnUnbrokenWaitForFormerHolders(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := Pod{ID: "n0", URL: "https://n0.invalid", Dir: t.TempDir(), Kubeconfig: filepath.Join(t.TempDir(), "kubeconfig"), Logger: hclog.NewNullLogger()}
+		prepare := func(server string) error {
+			require.NoError(t, os.WriteFile(p.Kubeconfig, []byte(`{current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}],
+  users: [{name: u, user: {token: t}}], clusters: [{name: c, cluster: {server: "`+server+`"}}]}`), 0o600))
+			_, err := p.prepareOnce(t.Context(), &cluster.Config{Initial: map[string]string{"n0": "n0.invalid:1"}}, true)
+			return err
+		}
+		require.ErrorIs(t, prepare(p.URL), errAwaitingFormerHolders)
+		time.Sleep(cluster.FormerHoldersWait)
+		require.ErrorContains(t, prepare("https://other.invalid"), "has no context for") // the other Pods are unknown, and may be serving
+
+		require.ErrorIs(t, prepare(p.URL), errAwaitingFormerHolders)
+		time.Sleep(cluster.FormerHoldersWait - time.Second)
+		require.ErrorIs(t, prepare(p.URL), errAwaitingFormerHolders)
+		assert.NoFileExists(t, p.path(restoredFile))
+		time.Sleep(time.Second)
+		require.NoError(t, prepare(p.URL))
+		assert.FileExists(t, p.path(restoredFile))
+	})
 }
 
 func TestTheVolumeStaysLockedWhileItGetsItsFirstState(t *testing.T) {

@@ -19,13 +19,13 @@ clusterDomain: cluster.local
 replicas: 3
 # Whether the Pods form a new, empty cluster if all their volumes are empty. With false, they wait for a restore.
 bootstrap: true
-# A hook that stops a helm upgrade or helm rollback that has invalid values, would cost the quorum, or follows a failed restore. It also
-# removes the members whose Pods the change deletes.
+# A hook that stops a helm upgrade or helm rollback that has invalid values, or follows a failed restore. If replicas is lowered, it removes
+# the surplus members first, unless that would cost the quorum.
 quorumCheck: true
 
 # `leasehold proxy` on each Kubernetes node. Unmodified Kubernetes clients need it to keep their Leases when a host fails.
 proxy:
-  enabled: false
+  enabled: true
   # These must cover every Kubernetes node that runs such a client.
   nodeSelector: {kubernetes.io/os: linux}
   tolerations: [{operator: Exists}]
@@ -37,12 +37,13 @@ config:
   # Gives the Service time to remove a terminating pod from its endpoints.
   shutdown-delay: 5s
 
-# Users and their groups. Each gets a client certificate in the Secret NAME-user-USER.
+# Users and their groups. Each gets a client certificate in the Secret NAME-user-USER. Removing a user, or one of its groups, revokes that
+# user's certificates.
 users:
   admin: [system:masters]
 # Existing namespaces that get a user's Secret and the ConfigMap NAME-client, such as {app: [team-a]}. The chart renews the copies.
 userNamespaces: {}
-# RBAC manifests (Roles, ClusterRoles and their bindings) that apply to Leasehold's API (--rbac-path). A change restarts the pods one by one.
+# RBAC manifests (Roles, ClusterRoles and their bindings) that apply to Leasehold's API (--rbac-path).
 rights: []
 # Certificates to revoke: a SHA-256 fingerprint, "user NAME TIME" or "user NAME". They stay revoked when they leave this list.
 revoked: []
@@ -101,7 +102,7 @@ prometheusRule:
   labels: {}
 
 # Store the Leases of the cluster that the pods run in. THE CLUSTER THEN CANNOT RECOVER BY ITSELF from the loss of a majority of
-# the pods. Read "Join the cluster" in docs/reference/helm-chart.md first.
+# the pods. Read "Join the cluster" in docs/operations/helm.md first.
 join:
   # Step 1: the nodes trust kube-apiserver, and delegate authorization to it.
   enabled: false
@@ -128,8 +129,8 @@ extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# For the jobs' pods. Of the nodes' podAnnotations and podLabels they get only those with the value "false" or "disabled", which disable
-# a service mesh's sidecar. A job never completes while such a sidecar runs in its pod.
+# For the pods of the jobs and of the rollout. Of the nodes' podAnnotations and podLabels they get only those with the value "false" or
+# "disabled", which disable a service mesh's sidecar. A job never completes while such a sidecar runs in its pod.
 jobs:
   podAnnotations: {}
   podLabels: {}
@@ -137,15 +138,18 @@ jobs:
   resources:
     requests: {cpu: 10m, memory: 64Mi}
 
-# For the nodes. Set no CPU limit: the others replace a leader that is throttled for half a second.
+# For the nodes, and up to 1,000 clients. Set no CPU limit: the others replace a leader that is throttled for half a second.
 resources:
-  requests: {cpu: 250m, memory: 512Mi}
+  requests: {cpu: 500m, memory: 512Mi}
 
 # The remaining values apply to the jobs too, and priorityClassName and podSecurityContext to the proxies.
 nodeSelector: {}
 tolerations: []
-# An existing class with a higher priority than any application's. Otherwise the scheduler can preempt a node or a proxy.
+# An existing class with a higher priority than any application's, so that the scheduler preempts no node or proxy. With
+# system-cluster-critical, the kubelet does not evict them under pressure either. On GKE, that class needs a ResourceQuota.
 priorityClassName: ""
+# Without priorityClassName, create such a class. That needs a cluster-wide permission.
+createPriorityClass: true
 # If the cluster assigns user and group IDs, set the three numbers to null.
 podSecurityContext:
   runAsNonRoot: true

@@ -29,8 +29,6 @@ type apiServer struct {
 	rules     map[string][]rbacv1.PolicyRule // by NAMESPACE/ACCOUNT
 	set       appsv1.StatefulSet
 	pods      corev1.PodList
-	podLists  int // how often pods has been read
-	hook      corev1.Pod
 	jobs      map[string]batchv1.JobConditionType // how each has ended
 }
 
@@ -54,17 +52,14 @@ func newAPIServer(t *testing.T, hub *host) *apiServer {
 	encode := func(object any) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(object) }
 	}
-	handle("GET /api/v1/namespaces/{namespace}/pods", "list", "pods", func(w http.ResponseWriter, r *http.Request) {
-		a.podLists++
-		encode(&a.pods)(w, r)
-	})
+	handle("GET /api/v1/namespaces/{namespace}/pods", "list", "pods", encode(&a.pods))
 	handle("GET /apis/apps/v1/namespaces/{namespace}/statefulsets/{name}", "get", "statefulsets", func(w http.ResponseWriter, r *http.Request) {
 		if a.set.Name == "" {
 			w.WriteHeader(http.StatusNotFound)
 		}
 		encode(&a.set)(w, r)
 	})
-	handle("GET /api/v1/namespaces/{namespace}/pods/{name}", "get", "pods", encode(&a.hook))
+	handle("GET /api/v1/namespaces/{namespace}/pods/{name}", "get", "pods", encode(corev1.Pod{}))
 	handle("GET /api/v1/namespaces/{namespace}/services/{name}", "get", "services", encode(corev1.Service{Spec: corev1.ServiceSpec{ClusterIP: podAddress(0)}}))
 	handle("GET /apis/batch/v1/namespaces/{namespace}/jobs/{name}", "get", "jobs", a.job)
 	handle("DELETE /apis/batch/v1/namespaces/{namespace}/jobs/{name}", "delete", "jobs", a.job)
@@ -100,15 +95,13 @@ func (a *apiServer) grant(t *testing.T, all objects) {
 	}
 }
 
-// publish shows a StatefulSet whose Pods all have its template, and have long been ready. The kubeadm test has real rollouts.
-func (a *apiServer) publish(set appsv1.StatefulSet, nodes []*pod, hook corev1.PodSpec) {
+// publish shows a StatefulSet and its Pods. The tests with a control plane have real rollouts.
+func (a *apiServer) publish(set appsv1.StatefulSet, nodes []*pod) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.set, a.pods.Items, a.hook.Spec = set, make([]corev1.Pod, len(nodes)), hook
+	a.set, a.pods.Items = set, make([]corev1.Pod, len(nodes))
 	for i, node := range nodes {
-		a.pods.Items[i].Spec = *set.Spec.Template.Spec.DeepCopy()
-		a.pods.Items[i].Name, a.pods.Items[i].Annotations = node.name, set.Spec.Template.Annotations
-		a.pods.Items[i].Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+		a.pods.Items[i].Name = node.name
 	}
 }
 

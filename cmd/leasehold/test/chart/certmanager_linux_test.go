@@ -32,14 +32,14 @@ type issuer struct {
 	}
 }
 
-// issueCertificates stands in for cert-manager: it writes the missing Secret of each Certificate.
+// issueCertificates stands in for cert-manager: it writes the missing or empty Secret of each Certificate.
 func (c *cluster) issueCertificates(t *testing.T) {
 	issuers := map[string]issuer{}
 	for _, one := range ofKind[issuer](t, c.objects, "Issuer") {
 		issuers[one.Metadata.Name] = one
 	}
 	for _, certificate := range ofKind[struct{ Spec certificateSpec }](t, c.objects, "Certificate") {
-		if c.api.secretIn(namespace, certificate.Spec.SecretName) != nil {
+		if len(c.api.secretIn(namespace, certificate.Spec.SecretName)["tls.crt"]) > 0 {
 			continue
 		}
 		var authority files

@@ -80,9 +80,9 @@ func (c *cluster) check(t *testing.T, flags []string, values ...string) *pod {
 func (c *cluster) prepareCheck(t *testing.T, values ...string) corev1.PodSpec {
 	all := render(t, values...)
 	c.api.grant(t, all)
-	c.hooks = hooks(all)
+	c.hooks = hooks(all, preUpgrade)
 	spec := only[batchv1.Job](t, c.hooks, "Job").Spec.Template.Spec
-	c.api.publish(c.set, c.nodes[:min(len(c.nodes), int(*cmp.Or(c.set.Spec.Replicas, new(int32))))], *spec.DeepCopy())
+	c.api.publish(c.set, c.nodes[:min(len(c.nodes), int(*cmp.Or(c.set.Spec.Replicas, new(int32))))])
 	return spec
 }
 
@@ -102,13 +102,18 @@ func (c *cluster) tryRun(t *testing.T, job batchv1.JobSpec) (log string, err err
 		if log += p.log.String(); err != nil {
 			break
 		}
+		c.issueCertificates(t) // a step may have emptied a Secret
 	}
 	return log, err
 }
 
-func (c *cluster) startJob(t *testing.T, spec corev1.PodSpec) *pod {
+func (c *cluster) newJobPod(t *testing.T) *pod {
 	c.jobs++
-	p := c.newPod(t, "job", podAddress(100+c.jobs))
+	return c.newPod(t, "job", podAddress(100+c.jobs))
+}
+
+func (c *cluster) startJob(t *testing.T, spec corev1.PodSpec) *pod {
+	p := c.newJobPod(t)
 	p.start(t, spec)
 	return p
 }
@@ -134,7 +139,7 @@ func (c *cluster) startNode(t *testing.T, ordinal int) *pod {
 		source := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name + "-" + node.name}
 		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: claim.Name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: source}})
 	}
-	node.uid = rand.Text()
+	node.uid, node.annotations = rand.Text(), c.set.Spec.Template.Annotations
 	node.start(t, *spec)
 	return node
 }

@@ -15,8 +15,8 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// certManagerVariable names the directory of make cert-manager-programs. The other programs must be on the PATH.
-const certManagerVariable = "LEASEHOLD_CHART_CERT_MANAGER"
+// controllerManager is followed by the names of its controllers.
+const controllerManager = `kube-controller-manager --kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port 0 --controllers `
 
 const adminKubeconfig = `
 apiVersion: v1
@@ -30,9 +30,12 @@ users: [{name: admin, user: {token: admin}}]
 // As with apiServer, the token of a Pod is the name of its ServiceAccount.
 const tokens = `admin,admin,admin,system:masters
 leasehold-pki,system:serviceaccount:` + namespace + `:leasehold-pki,pki
+leasehold-check,system:serviceaccount:` + namespace + `:leasehold-check,check
+leasehold-rollout,system:serviceaccount:` + namespace + `:leasehold-rollout,rollout
+leasehold-wait,system:serviceaccount:` + namespace + `:leasehold-wait,wait
 `
 
-// controlPlane runs etcd, kube-apiserver, kube-controller-manager and cert-manager in the hub's network. Its kubelet works only while the
+// controlPlane runs etcd, kube-apiserver and kube-controller-manager from the PATH in the hub's network. Its kubelet works only while the
 // test waits in await.
 type controlPlane struct {
 	*kubelet
@@ -40,11 +43,8 @@ type controlPlane struct {
 	daemons []*script
 }
 
-func newControlPlane(t *testing.T) *controlPlane {
-	programs := os.Getenv(certManagerVariable)
-	if programs == "" {
-		t.Skip("make cert-manager-test runs this test")
-	}
+// newControlPlane takes the command that runs the StatefulSet controller.
+func newControlPlane(t *testing.T, statefulSets string) *controlPlane {
 	t.Parallel()
 	hub, dir := newHub(t), t.TempDir()
 	require.NoError(t, hub.ip("link set lo up"))
@@ -58,7 +58,7 @@ func newControlPlane(t *testing.T) *controlPlane {
 	})
 	require.NoError(t, err)
 	pods := &cluster{hub: hub, api: &apiServer{authority: own["ca.crt"]}, claims: map[string]string{}}
-	c := &controlPlane{kubelet: &kubelet{cluster: pods, client: client, pods: map[string]*pod{}, terminating: map[string]bool{}}, dir: dir}
+	c := &controlPlane{kubelet: newKubelet(pods, client), dir: dir}
 
 	c.daemon(t, `etcd --data-dir "$HOME/etcd" --unsafe-no-fsync --log-level error`)
 	c.daemon(t, `kube-apiserver --etcd-servers http://127.0.0.1:2379 --advertise-address `+hubAddress+` --secure-port 443 \
@@ -67,18 +67,15 @@ func newControlPlane(t *testing.T) *controlPlane {
 		--service-cluster-ip-range 198.51.100.0/24 --disable-admission-plugins ServiceAccount`)
 	setUp := c.start(t, `until kubectl get --raw /readyz; do sleep 0.5; done
 		kubectl create namespace `+namespace+` &&
-		echo '{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "`+worker+`", "labels": {"kubernetes.io/os": "linux"}}}' | kubectl create -f - &&
-		kubectl create -f "$`+certManagerVariable+`/crds.yaml" &&
-		until kubectl get cert-manager; do sleep 0.5; done`)
+		echo '{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "`+worker+`", "labels": {"kubernetes.io/os": "linux"}}}' | kubectl create -f -`)
 	select {
 	case <-setUp.ended:
 		require.NoError(t, setUp.exit)
 	case <-time.After(patience):
 		require.Fail(t, "kube-apiserver does not start")
 	}
-	c.daemon(t, `kube-controller-manager --kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port 0 \
-		--controllers statefulset,daemonset,job,garbagecollector`)
-	c.daemon(t, `"$`+certManagerVariable+`/certmanager" "$KUBECONFIG"`)
+	c.daemon(t, controllerManager+"daemonset,deployment,replicaset,disruption,job,garbagecollector")
+	c.daemon(t, statefulSets)
 	return c
 }
 
@@ -104,7 +101,7 @@ func (c *controlPlane) start(t *testing.T, text string) *script {
 	cmd.Dir, cmd.Stdout, cmd.Stderr = repository, log, log
 	cmd.Env = []string{
 		"HOME=" + c.dir, "KUBECONFIG=" + filepath.Join(c.dir, "kubeconfig"),
-		"PATH=" + os.Getenv("PATH"), certManagerVariable + "=" + os.Getenv(certManagerVariable),
+		"PATH=" + os.Getenv("PATH"), certManagerVariable + "=" + os.Getenv(certManagerVariable), statefulSetsVariable + "=" + os.Getenv(statefulSetsVariable),
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	require.NoError(t, c.hub.do(cmd.Start))

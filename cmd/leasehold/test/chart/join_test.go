@@ -23,8 +23,8 @@ func readyToJoin() existing {
 	}
 }
 
-func TestDefaultsTouchNothingOutsideTheNamespace(t *testing.T) {
-	for _, object := range render(t) {
+func TestDefaultsTouchNothingOutsideTheNamespaceButAPriorityClass(t *testing.T) {
+	for _, object := range render(t, "createPriorityClass: false") {
 		assert.Equal(t, namespace, object.GetNamespace(), object.GetKind())
 	}
 }

@@ -23,7 +23,10 @@ import (
 	"k8s.io/client-go/dynamic"
 )
 
-const worker = "worker"
+const (
+	worker       = "worker"
+	workerMemory = 100 << 30
+)
 
 var (
 	podResource    = corev1.SchemeGroupVersion.WithResource("pods")
@@ -34,8 +37,14 @@ var (
 type kubelet struct {
 	*cluster
 	client      dynamic.Interface
-	pods        map[string]*pod // nodes and proxies by name; a node's next Pod reuses the entry
+	pods        map[string]*pod // by name; a node's next Pod reuses the entry
 	terminating map[string]bool // by the UID of the Pod
+	stopped     map[string]bool // by the name of a Pod whose container the test has stopped
+	steps       map[string]int  // by the UID of a Job's Pod, how many of its containers have started
+}
+
+func newKubelet(c *cluster, client dynamic.Interface) *kubelet {
+	return &kubelet{c, client, map[string]*pod{}, map[string]bool{}, map[string]bool{}, map[string]int{}}
 }
 
 // sync takes each Pod one step further.
@@ -61,21 +70,37 @@ func (k *kubelet) sync(t *testing.T) {
 		case object.DeletionTimestamp != nil:
 			options := metav1.DeleteOptions{GracePeriodSeconds: new(int64), Preconditions: &metav1.Preconditions{UID: &object.UID}}
 			written(t, k.client.Resource(podResource).Namespace(namespace).Delete(t.Context(), object.Name, options))
+		case object.Spec.NodeName == "" && object.Spec.Containers[0].Resources.Requests.Memory().Value() > workerMemory:
+			k.patchStatus(t, object, `{"conditions": [{"type": "PodScheduled", "status": "False", "message": "Insufficient memory"}]}`)
 		case object.Spec.NodeName == "":
 			k.bind(t, object)
-		case started:
+		case object.Status.Phase == corev1.PodSucceeded, object.Status.Phase == corev1.PodFailed:
+		case !started && !k.mountable(object.Spec):
+		case object.Spec.RestartPolicy == corev1.RestartPolicyNever:
+			k.report(t, object, k.advanceJob(t, object), false)
+		case !started:
+			k.startPod(t, object, object.Spec)
+		case k.stopped[p.name]:
+			k.report(t, object, corev1.PodRunning, false)
+		default:
 			require.False(t, closed(p.ended), "%s has exited", p.name)
 			if changed && k.mountable(object.Spec) {
 				p.mount(t)
 			}
 			k.report(t, object, corev1.PodRunning, k.ready(p))
-		case object.Status.Phase != corev1.PodPending || !k.mountable(object.Spec):
-		case object.Spec.RestartPolicy == corev1.RestartPolicyNever:
-			k.report(t, object, k.runJob(t, object.Spec), false)
-		default:
-			k.startPod(t, object)
 		}
 	}
+}
+
+// stopContainer kills the process of a Pod, which stays.
+func (k *kubelet) stopContainer(name string) {
+	k.stopped[name] = true
+	k.pods[name].kill()
+}
+
+func (k *kubelet) startContainer(t *testing.T, name string) {
+	delete(k.stopped, name)
+	k.pods[name].start(t, k.pods[name].spec)
 }
 
 func (k *kubelet) list(t *testing.T, resource schema.GroupVersionResource) objects {
@@ -104,32 +129,40 @@ func (k *kubelet) bind(t *testing.T, object corev1.Pod) {
 func (k *kubelet) mountable(spec corev1.PodSpec) bool {
 	return !slices.ContainsFunc(spec.Volumes, func(volume corev1.Volume) bool {
 		return volume.Projected != nil && slices.ContainsFunc(volume.Projected.Sources, func(source corev1.VolumeProjection) bool {
-			return source.Secret != nil && k.api.secretIn(namespace, source.Secret.Name) == nil
+			return source.Secret != nil && source.Secret.Optional == nil && k.api.secretIn(namespace, source.Secret.Name) == nil
 		})
 	})
 }
 
-func (k *kubelet) runJob(t *testing.T, spec corev1.PodSpec) corev1.PodPhase {
-	for _, container := range slices.Concat(spec.InitContainers, spec.Containers) {
-		spec.Containers = []corev1.Container{container}
-		if k.startJob(t, spec).wait(t) != nil {
-			return corev1.PodFailed
-		}
+// advanceJob starts the next container of a Job's Pod when the previous one has succeeded, and returns the Pod's phase.
+func (k *kubelet) advanceJob(t *testing.T, object corev1.Pod) corev1.PodPhase {
+	containers := slices.Concat(object.Spec.InitContainers, object.Spec.Containers)
+	switch p, step := k.pods[object.Name], k.steps[string(object.UID)]; {
+	case step > 0 && !closed(p.ended):
+	case step > 0 && p.exit != nil:
+		return corev1.PodFailed
+	case step == len(containers):
+		return corev1.PodSucceeded
+	default:
+		k.steps[string(object.UID)]++
+		spec := object.Spec
+		spec.Containers = containers[step : step+1]
+		k.startPod(t, object, spec)
 	}
-	return corev1.PodSucceeded
+	return corev1.PodRunning
 }
 
-func (k *kubelet) startPod(t *testing.T, object corev1.Pod) {
+func (k *kubelet) startPod(t *testing.T, object corev1.Pod, spec corev1.PodSpec) {
 	if k.pods[object.Name] == nil {
 		number, err := strconv.Atoi(object.Labels[appsv1.PodIndexLabel])
-		if err != nil { // a proxy
+		if err != nil { // not a node
 			number = 10 + len(k.pods)
 		}
 		k.pods[object.Name] = k.newPod(t, object.Name, podAddress(number))
 	}
 	p := k.pods[object.Name]
-	p.uid = string(object.UID)
-	p.start(t, object.Spec)
+	p.uid, p.annotations = string(object.UID), object.Annotations
+	p.start(t, spec)
 }
 
 // ready probes a Pod once.
@@ -153,8 +186,16 @@ func (k *kubelet) report(t *testing.T, object corev1.Pod, phase corev1.PodPhase,
 	if object.Status.Phase == phase && slices.ContainsFunc(object.Status.Conditions, reported) {
 		return
 	}
-	patch := fmt.Appendf(nil, `{"status": {"phase": %q, "conditions": [{"type": "Ready", "status": %q, "lastTransitionTime": %q}]}}`,
-		phase, status, time.Now().Format(time.RFC3339))
+	now := time.Now()
+	start := cmp.Or(object.Status.StartTime, &metav1.Time{Time: now}).Format(time.RFC3339)
+	k.patchStatus(t, object, fmt.Sprintf(`{"phase": %q, "startTime": %[2]q,
+		"conditions": [{"type": "Ready", "status": %[3]q, "lastTransitionTime": %[4]q}, {"type": "ContainersReady", "status": %[3]q}],
+		"containerStatuses": [{"name": %[5]q, "started": true, "state": {"running": {"startedAt": %[2]q}}}]}`,
+		phase, start, status, now.Format(time.RFC3339), object.Spec.Containers[0].Name))
+}
+
+func (k *kubelet) patchStatus(t *testing.T, object corev1.Pod, status string) {
+	patch := []byte(`{"status": ` + status + `}`)
 	_, err := k.client.Resource(podResource).Namespace(namespace).Patch(t.Context(), object.Name, types.MergePatchType, patch, metav1.PatchOptions{}, "status")
 	written(t, err)
 }

@@ -3,7 +3,6 @@ package chart
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"path/filepath"
 	"regexp"
@@ -15,7 +14,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	batchv1 "k8s.io/api/batch/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 const noDelay = "config: {shutdown-delay: 0s}"
@@ -78,9 +76,8 @@ func TestTheHookRejectsAChangeThatWouldCostTheQuorum(t *testing.T) {
 	c := running(t)
 	c.nodes[0].kill()
 	for values, want := range map[string]string{
-		"image: {tag: next}": "first bring back " + c.nodes[0].name,
-		"replicas: 1":        "none of the remaining Pods is ready",
-		restoring:            "would stop the running nodes: set restore.enabled=false",
+		"replicas: 1": "none of the remaining Pods is ready",
+		restoring:     "would stop the running nodes: set restore.enabled=false",
 	} {
 		c.nodes[1].await(t, func() error { // during an election, the hook fails for another reason
 			hook := c.check(t, []string{"--wait=0"}, noDelay, values)
@@ -91,39 +88,7 @@ func TestTheHookRejectsAChangeThatWouldCostTheQuorum(t *testing.T) {
 			return nil
 		})
 	}
-	// Kustomize patches the image after rendering. An admission webhook patches it in all Pods, and so changes nothing.
-	for _, webhook := range []bool{false, true} {
-		spec := c.prepareCheck(t, noDelay)
-		spec.Containers[0].Args = append(spec.Containers[0].Args, "--wait=0")
-		c.api.locked(func() {
-			c.api.hook.Spec.Containers[0].Image = "patched"
-			for i := 0; webhook && i < len(c.api.pods.Items); i++ {
-				c.api.pods.Items[i].Spec.Containers[0].Image = "patched"
-			}
-		})
-		hook := c.startJob(t, spec)
-		assert.Equal(t, webhook, hook.wait(t) == nil, hook.log.String())
-	}
-	c.apply(t, noDelay, "users: {ann: []}")
-
-	// The hook waits for a new Pod that has a host, but no address yet. It polls once a second.
-	spec := c.prepareCheck(t, noDelay, "image: {tag: next}")
-	spec.Containers[0].Args = append(spec.Containers[0].Args, "--wait=5s")
-	c.api.locked(func() {
-		c.api.pods.Items[0].Spec.NodeName, c.api.pods.Items[0].CreationTimestamp, c.api.podLists = "host", metav1.Now(), 0
-	})
-	hook := c.startJob(t, spec)
-	c.nodes[1].await(t, func() (err error) {
-		c.api.locked(func() {
-			if c.api.podLists < 8 {
-				err = fmt.Errorf("the hook has not kept waiting: %s", hook.log.String())
-			}
-		})
-		return err
-	})
-	c.startNode(t, 0)
-	hook.succeeds(t)
-	c.awaitVoters(t, 3)
+	c.apply(t, noDelay, "image: {tag: next}") // the rollout waits for the first Pod
 }
 
 // A Pod that starts during an election finds no ready Pod, and does not wait. So the test replaces the followers, and a long election
@@ -223,6 +188,7 @@ func TestTokensRiseAndBackupsStayAfterAllVolumesAreLost(t *testing.T) {
 	c.nodes[0].prints(t, "waiting to join", "status", "--data-dir=/var/lib/leasehold")
 	c.loseVolumes(t, 1, 2)
 	require.NoError(t, c.nodes[0].host.ip("rule delete dport 7543 prohibit"))
+	c.nodes[0].answers(t, leases(t, c.user(t, "admin"), "/lock"), http.StatusServiceUnavailable, "the Leases of any former cluster can expire")
 	c.awaitLock(t, http.StatusNotFound)
 	assert.Greater(t, c.revision(t), before)
 

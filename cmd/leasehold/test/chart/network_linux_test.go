@@ -87,6 +87,11 @@ func (h *host) ip(commands ...string) error {
 	})
 }
 
+// lackedARoute returns nil once a connection from this host has failed as unreachable.
+func (h *host) lackedARoute() error {
+	return h.do(func() error { return exec.Command("sh", "-c", "nstat -as IpOutNoRoutes | grep -q IpOutNoRoutes").Run() })
+}
+
 func (h *host) do(work func() error) error {
 	result := make(chan error)
 	select {

@@ -1,6 +1,7 @@
 package chart
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
+	schedulingv1 "k8s.io/api/scheduling/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 
@@ -85,7 +87,7 @@ podLabels: {app: leases, sidecar.istio.io/inject: "false"}
 podAnnotations: {vault.hashicorp.com/agent-inject: "true", linkerd.io/inject: disabled, scrape: "false"}
 jobs: {podLabels: {team: blue, app.kubernetes.io/component: node}, podAnnotations: {owner: ann, scrape: ""}}`
 	all := render(t, values, restoring)
-	assert.Len(t, jobPods(t, all), 5)
+	assert.Len(t, jobPods(t, all), 6)
 	for _, pod := range jobPods(t, all) {
 		assert.Subset(t, pod.Labels, map[string]string{"team": "blue", "sidecar.istio.io/inject": "false"})
 		assert.NotContains(t, pod.Labels, "app")
@@ -121,17 +123,17 @@ func TestPodsRestartForFlagsAndNotForUsers(t *testing.T) {
 
 func TestScalingRestartsNoPod(t *testing.T) {
 	for _, kind := range []string{"StatefulSet", "DaemonSet"} {
-		usual := podsOf(t, render(t, "proxy: {enabled: true}"), kind)
+		usual := podsOf(t, render(t), kind)
 		assert.Len(t, usual, 1)
 		for _, replicas := range []string{"1", "5", "9"} {
-			assert.Equal(t, usual, podsOf(t, render(t, "proxy: {enabled: true}", "replicas: "+replicas), kind))
+			assert.Equal(t, usual, podsOf(t, render(t, "replicas: "+replicas), kind))
 		}
 	}
 }
 
 func TestAChangedJobHasANewName(t *testing.T) {
 	changed := ofKind[batchv1.Job](t, render(t, "users: {ann: []}", "replicas: 5"), "Job")
-	assert.Len(t, changed, 2)
+	assert.Len(t, changed, 3)
 	for i, job := range ofKind[batchv1.Job](t, render(t), "Job") {
 		assert.NotEqual(t, job.Name, changed[i].Name)
 	}
@@ -145,7 +147,7 @@ func TestJobsRequestLittleAndKeepTheNodesLimits(t *testing.T) {
 		"jobs: {resources: {requests: {cpu: 20m}, limits: {memory: 1Gi}}}": "20m 1Gi",
 	} {
 		pods := jobPods(t, render(t, nodes, values))
-		assert.Len(t, pods, 5)
+		assert.Len(t, pods, 7)
 		for _, pod := range pods {
 			for _, container := range append(pod.Spec.InitContainers, pod.Spec.Containers...) {
 				assert.Equal(t, want, container.Resources.Requests.Cpu().String()+" "+container.Resources.Limits.Memory().String(), values)
@@ -155,14 +157,56 @@ func TestJobsRequestLittleAndKeepTheNodesLimits(t *testing.T) {
 }
 
 func TestEveryPodHasThePriorityClass(t *testing.T) {
-	all := render(t, "{priorityClassName: high, proxy: {enabled: true}}")
-	for _, pod := range slices.Concat(jobPods(t, all), podsOf(t, all, "StatefulSet"), podsOf(t, all, "DaemonSet")) {
-		assert.Equal(t, "high", pod.Spec.PriorityClassName)
+	classes := func(all objects) (names []string) {
+		for _, pod := range slices.Concat(jobPods(t, all), podsOf(t, all, "StatefulSet"), podsOf(t, all, "DaemonSet")) {
+			names = append(names, pod.Spec.PriorityClassName)
+		}
+		return slices.Compact(slices.Sorted(slices.Values(names)))
+	}
+	for values, want := range map[string]string{"priorityClassName: high": "high", "createPriorityClass: false": ""} {
+		assert.Equal(t, []string{want}, classes(render(t, values)))
+		assert.Empty(t, ofKind[schedulingv1.PriorityClass](t, render(t, values), "PriorityClass"))
+	}
+	own := only[schedulingv1.PriorityClass](t, render(t), "PriorityClass").Name
+	assert.Equal(t, []string{own}, classes(render(t, "quorumCheck: false")))
+	assert.Equal(t, []string{""}, classes(hooks(render(t), preUpgrade)), "the class may not exist yet")
+}
+
+func TestTheDefaultsHaveProxiesAndTheSmallestSizeOfTheChecklist(t *testing.T) {
+	assert.Len(t, podsOf(t, render(t), "DaemonSet"), 1)
+	requests := podsOf(t, render(t), "StatefulSet")[0].Spec.Containers[0].Resources.Requests
+	row := fmt.Sprintf("| 1,000 | %g | %d MiB |", requests.Cpu().AsApproximateFloat64(), requests.Memory().Value()>>20)
+	assert.Contains(t, string(readFile(t, repository, "docs/operations/production-checklist.md")), row)
+}
+
+func TestHelmWaitsForANewRolloutAfterEachChangeOfTheStatefulSet(t *testing.T) {
+	rollout := func(values string) []corev1.PodTemplateSpec { return podsOf(t, render(t, values), "Deployment") }
+	for _, values := range []string{"replicas: 5", "config: {log-level: debug}", "resources: {requests: {cpu: 1}}"} {
+		assert.NotEqual(t, rollout(""), rollout(values), values)
+	}
+}
+
+func TestOnlyTheChartsOwnSecretsOfRemovedUsersAreRevoked(t *testing.T) {
+	issued := func(user string) string {
+		return fmt.Sprintf("{metadata: {name: %s-user-%s, labels: {app.kubernetes.io/managed-by: leasehold-pki}}}", name, user)
+	}
+	certified := func(user string) string {
+		return fmt.Sprintf("{metadata: {name: %s-user-%s, annotations: {cert-manager.io/certificate-name: %[1]s-user-%[2]s}}}", name, user)
+	}
+	for values, secret := range map[string]func(string) string{"": issued, certManager: certified} {
+		all, err := renderIn(t, existing{
+			"SecretList": fmt.Sprintf("[%s, %s, %s, {metadata: {name: %s-user-own}}, %s]",
+				secret("admin"), secret("gone"), secret("leasehold-proxy"), name, certified("foreign")),
+			"Certificate/" + name + "-user-foreign": "metadata: {name: foreign}",
+		}, values, "proxy: {enabled: false}")
+		require.NoError(t, err)
+		args := only[batchv1.CronJob](t, all, "CronJob").Spec.JobTemplate.Spec.Template.Spec.InitContainers[0].Args
+		assert.Equal(t, []string{"--left-over=gone"}, slices.DeleteFunc(args, func(arg string) bool { return !strings.HasPrefix(arg, "--left-over") }))
 	}
 }
 
 func TestARestoreHasNoProxiesThatHelmWouldWaitFor(t *testing.T) {
-	assert.Empty(t, podsOf(t, render(t, "proxy: {enabled: true}", restoring), "DaemonSet"))
+	assert.Empty(t, podsOf(t, render(t, restoring), "DaemonSet"))
 }
 
 func TestHelmNeitherSkipsARestoreNorMixesItWithOldVolumes(t *testing.T) {
@@ -183,23 +227,27 @@ func TestHelmNeitherSkipsARestoreNorMixesItWithOldVolumes(t *testing.T) {
 
 func TestTheHookDeletesTheJobOfARestoreUnlessHelmPrunesIt(t *testing.T) {
 	const deletes = "--rerun=" + name + "-restore"
-	assert.Contains(t, podsOf(t, hooks(render(t)), "Job")[0].Spec.Containers[0].Args, deletes)
+	assert.Contains(t, podsOf(t, hooks(render(t), preUpgrade), "Job")[0].Spec.Containers[0].Args, deletes)
 	all, err := renderIn(t, existing{"Job": "status: {succeeded: 1}"})
 	require.NoError(t, err)
-	assert.NotContains(t, podsOf(t, hooks(all), "Job")[0].Spec.Containers[0].Args, deletes, "an interrupted upgrade needs the Job again")
+	assert.NotContains(t, podsOf(t, hooks(all, preUpgrade), "Job")[0].Spec.Containers[0].Args, deletes, "an interrupted upgrade needs the Job again")
 }
 
 func TestHelmPrintsTheWarningsOfAHookThatSucceeds(t *testing.T) {
-	assert.Contains(t, only[batchv1.Job](t, hooks(render(t)), "Job").Annotations["helm.sh/hook-output-log-policy"], "hook-succeeded")
+	assert.Contains(t, only[batchv1.Job](t, hooks(render(t), preUpgrade), "Job").Annotations["helm.sh/hook-output-log-policy"], "hook-succeeded")
 }
 
-func TestARolloutDoesNotPauseWhileTheBudgetAllowsAnEviction(t *testing.T) {
-	assert.Zero(t, only[appsv1.StatefulSet](t, render(t), "StatefulSet").Spec.MinReadySeconds)
+func TestOnlyEvictionsStopPodsThatMayRegainTheQuorum(t *testing.T) {
+	assert.Equal(t, appsv1.OnDeleteStatefulSetStrategyType, only[appsv1.StatefulSet](t, render(t), "StatefulSet").Spec.UpdateStrategy.Type)
+	assert.Nil(t, only[policyv1.PodDisruptionBudget](t, render(t), "PodDisruptionBudget").Spec.UnhealthyPodEvictionPolicy)
 }
 
 func TestOnlyFalseDisablesTheQuorumCheck(t *testing.T) {
-	assert.Len(t, podsOf(t, hooks(render(t, "quorumCheck: null")), "Job"), 1, "as with --reuse-values, if the stored values lack it")
-	assert.Empty(t, podsOf(t, hooks(render(t, "quorumCheck: false")), "Job"))
+	assert.Len(t, podsOf(t, hooks(render(t, "quorumCheck: null"), preUpgrade), "Job"), 1, "as with --reuse-values, if the stored values lack it")
+	assert.Empty(t, podsOf(t, hooks(render(t, "quorumCheck: false"), preUpgrade), "Job"))
+	all, err := renderIn(t, existing{"StatefulSet": "spec: {updateStrategy: {rollingUpdate: {partition: 0}}}"}, "quorumCheck: false")
+	require.NoError(t, err)
+	assert.Len(t, podsOf(t, hooks(all, preUpgrade), "Job"), 1, "the change of the strategy needs it")
 }
 
 func TestTheChartHasTheTestedAlertRules(t *testing.T) {

@@ -26,6 +26,7 @@ type pod struct {
 	host                *host
 	name, address, root string
 	uid                 string
+	annotations         map[string]string
 	spec                corev1.PodSpec
 	process             *os.Process
 	ended               chan struct{}

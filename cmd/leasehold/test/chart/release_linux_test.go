@@ -3,7 +3,10 @@ package chart
 import (
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -54,7 +57,7 @@ func TestPodsServeClientsProbesAndPrometheus(t *testing.T) {
 			}
 			assert.Contains(t, string(c.nodes[1].exec(t, "status")), name+"-2")
 			c.awaitVoters(t, 3)
-			c.startJob(t, only[corev1.Pod](t, hooks(render(t)), "Pod").Spec).succeeds(t)
+			c.startJob(t, only[corev1.Pod](t, hooks(render(t), "test"), "Pod").Spec).succeeds(t)
 		})
 	}
 }
@@ -98,7 +101,7 @@ func TestCommandsWorkThroughAPortForwardWhereThePodsNamesDoNotResolve(t *testing
 	c := newCluster(t)
 	c.apply(t, "replicas: 1")
 	c.startNodes(t)
-	outside := strings.NewReplacer(name+"."+namespace+".svc:", "127.0.0.1:", "cluster.local", "invalid")
+	outside := strings.NewReplacer(name+"-proxy."+namespace+".svc:", "127.0.0.1:", "cluster.local", "invalid")
 	node := c.nodes[0]
 	node.write(t, "/client", files{"kubeconfig": []byte(outside.Replace(string(c.configMap(t, name+"-client")["kubeconfig"])))}, 0o644)
 	node.write(t, "/client", c.user(t, "admin"), 0o644)
@@ -190,13 +193,44 @@ func TestTheHookRejectsValuesWithWhichANodeCannotStart(t *testing.T) {
 	c.check(t, nil, "{bootstrap: false, config: {join-as-nonvoter: true}}", `extraEnv:
 - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
 - {name: LEASEHOLD_AUDIT_LOG_PATH, value: "/var/lib/leasehold/$(LEASEHOLD_ID)-$(POD_NAME).log"}`).succeeds(t)
-	c.objects = render(t, audit)
+	c.set = only[appsv1.StatefulSet](t, render(t, audit), "StatefulSet")
 	c.check(t, nil, audit).succeeds(t) // the running Pods have the path, for example from a patch
+}
+
+func TestAnOutdatedPodRestartsWithItsOwnSettings(t *testing.T) {
+	c := running(t, "replicas: 1", "rights: [{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: a}}]")
+	c.apply(t, "replicas: 1", "{config: {token-auth-file: /a/tokens}, extraVolumes: [{name: a, emptyDir: {}}], extraVolumeMounts: [{name: a, mountPath: /a}]}")
+	node := c.nodes[0]
+	node.kill()
+	require.NoError(t, os.RemoveAll(filepath.Join(node.root, "etc/leasehold"))) // a kubelet deletes the files of keys that are gone
+	node.start(t, node.spec)
+	c.awaitLock(t, http.StatusOK)
+}
+
+func TestJobsWaitForTheirNetwork(t *testing.T) {
+	const backups = "backups: {enabled: true, volume: {persistentVolumeClaim: {claimName: backups}}}"
+	c := running(t, "replicas: 1", backups)
+	specs := []corev1.PodSpec{c.prepareCheck(t, noDelay, "replicas: 1", backups)}
+	for _, job := range ofKind[batchv1.CronJob](t, c.objects, "CronJob") {
+		spec := job.Spec.JobTemplate.Spec.Template.Spec
+		for _, container := range slices.Concat(spec.InitContainers, spec.Containers) {
+			spec.Containers = []corev1.Container{container}
+			specs = append(specs, spec)
+		}
+	}
+	for _, spec := range specs {
+		p := c.newJobPod(t)
+		require.NoError(t, p.host.ip("rule add ipproto tcp unreachable"))
+		p.start(t, spec)
+		p.await(t, p.host.lackedARoute)
+		require.NoError(t, p.host.ip("rule delete ipproto tcp unreachable"))
+		require.NoError(t, p.wait(t), "%q", spec.Containers[0].Args)
+	}
 }
 
 func TestClientsOfTheProxiesNeedNoDNS(t *testing.T) {
 	t.Parallel()
-	const values = "{proxy: {enabled: true}, userNamespaces: {admin: [a]}}"
+	const values = "userNamespaces: {admin: [a]}"
 	for _, source := range []string{"job", "cert-manager"} {
 		c := newCluster(t)
 		certificates := "certificates: {source: " + source + "}"
@@ -213,7 +247,7 @@ func TestClientsOfTheProxiesNeedNoDNS(t *testing.T) {
 		c.apply(t, values, certificates)
 		assert.Equal(t, c.user(t, "admin"), c.api.secretIn("a", name+"-user-admin"))
 
-		c.apply(t, certificates)
+		c.apply(t, certificates, "proxy: {enabled: false}")
 		assert.NotContains(t, c.user(t, "admin"), "kubeconfig")
 	}
 	all, err := renderIn(t, existing{"Service": "{kind: Service, spec: {clusterIP: 10.0.0.7}}"}, values, certManager)

@@ -25,6 +25,7 @@ const (
 	repository  = "../../../.."
 	namespace   = "locks"
 	name        = "east-leasehold" // of the objects of the release east
+	preUpgrade  = "pre-upgrade"
 	certManager = "certificates: {source: cert-manager}"
 	restoring   = "restore: {enabled: true, volume: {secret: {secretName: backup}}}"
 )
@@ -84,8 +85,11 @@ func isHook(object unstructured.Unstructured) bool {
 	return object.GetAnnotations()["helm.sh/hook"] != ""
 }
 
-func hooks(all objects) objects {
-	return slices.DeleteFunc(slices.Clone(all), func(object unstructured.Unstructured) bool { return !isHook(object) })
+// hooks returns the objects of the hooks for an event.
+func hooks(all objects, event string) objects {
+	return slices.DeleteFunc(slices.Clone(all), func(object unstructured.Unstructured) bool {
+		return !strings.Contains(object.GetAnnotations()["helm.sh/hook"], event)
+	})
 }
 
 func only[T any](t *testing.T, all objects, kind string) T {
@@ -105,6 +109,17 @@ type existingObject struct {
 	dynamic.NamespaceableResourceInterface
 	all  existing
 	kind string
+}
+
+// List takes the items from the entry KINDList.
+func (o existingObject) List(context.Context, metav1.ListOptions) (*unstructured.UnstructuredList, error) {
+	var items []map[string]any
+	err := yaml.Unmarshal([]byte(o.all[o.kind+"List"]), &items)
+	list := new(unstructured.UnstructuredList)
+	for _, item := range items {
+		list.Items = append(list.Items, unstructured.Unstructured{Object: item})
+	}
+	return list, err
 }
 
 func (o existingObject) Get(_ context.Context, name string, _ metav1.GetOptions, _ ...string) (*unstructured.Unstructured, error) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -22,6 +23,9 @@ import (
 
 	"github.com/leasehold/leasehold/cmd/internal/testkit/manual"
 )
+
+// certManagerVariable names the directory of make cert-manager-programs.
+const certManagerVariable = "LEASEHOLD_CHART_CERT_MANAGER"
 
 var certificateResource = schema.GroupVersionResource{Group: "cert-manager.io", Version: "v1", Resource: "certificates"}
 
@@ -108,14 +112,35 @@ func TestWithCertManagerAnExtraKeyInASecretSurvivesRenewalAndCausesNone(t *testi
 	assert.Equal(t, "2", revision())
 }
 
+func TestWithCertManagerARemovedUserIsRevokedAndCanReturn(t *testing.T) {
+	c := installWithCertManager(t)
+	const upgrade = "helm upgrade leasehold docs/deploy/chart --values ~/values.yaml "
+	former := c.api.secret(t, "leasehold-user-app")
+	c.shell(t, upgrade+"--set users.app=null,userNamespaces=null")
+	c.pods["leasehold-0"].answers(t, c.request(t, former, "/lock"), http.StatusUnauthorized, "")
+
+	c.shell(t, upgrade)
+	returned := c.api.secretIn("team-a", "leasehold-user-app")
+	c.pods["leasehold-0"].answers(t, c.request(t, returned, "/lock"), http.StatusOK, "first")
+
+	c.shell(t, upgrade+"--set users.app={guests}")
+	c.pods["leasehold-0"].answers(t, c.request(t, returned, "/lock"), http.StatusUnauthorized, "")
+	c.pods["leasehold-0"].answers(t, c.request(t, c.api.secretIn("team-a", "leasehold-user-app"), "/lock"), http.StatusForbidden, "")
+}
+
 // installation is the release leasehold, with a proxy, a user whose Secret is delivered, a revoked user and the Lease "lock".
 type installation struct{ *controlPlane }
 
 func installWithCertManager(t *testing.T) *installation {
-	c := &installation{controlPlane: newControlPlane(t)}
-	c.shell(t, `echo '{certificates: {source: cert-manager}, proxy: {enabled: true}, config: {shutdown-delay: 0s},
+	if os.Getenv(certManagerVariable) == "" {
+		t.Skip("make cert-manager-test runs this test")
+	}
+	c := &installation{controlPlane: newControlPlane(t, controllerManager+"statefulset")}
+	c.shell(t, `kubectl create -f "$`+certManagerVariable+`/crds.yaml" && until kubectl get cert-manager; do sleep 0.5; done`)
+	c.daemon(t, `"$`+certManagerVariable+`/certmanager" "$KUBECONFIG"`)
+	c.shell(t, `echo '{certificates: {source: cert-manager}, config: {shutdown-delay: 0s},
   users: {app: [system:masters], gone: [system:masters]}, userNamespaces: {app: [team-a]}, revoked: [user gone]}' > ~/values.yaml &&
-		kubectl create namespace team-a && helm install leasehold docs/deploy/chart --values ~/values.yaml --wait --wait-for-jobs`)
+		kubectl create namespace team-a && helm install leasehold docs/deploy/chart --values ~/values.yaml`)
 	create := c.request(t, c.api.secret(t, "leasehold-user-admin"), "")
 	create.method, create.body = "POST", `{"metadata": {"name": "lock"}, "spec": {"holderIdentity": "first"}}`
 	c.pods["leasehold-0"].answers(t, create, http.StatusConflict, "AlreadyExists")
@@ -124,7 +149,7 @@ func installWithCertManager(t *testing.T) *installation {
 
 // replacement returns the documented commands, and the arguments of the last, which runs leasehold in the first Pod.
 func replacement(t *testing.T) (commands, inPod []string) {
-	block := manual.Read(t, repository, "docs/reference/helm-chart.md").Section("Replace the CAs with cert-manager").Code("sh", "")
+	block := manual.Read(t, repository, "docs/operations/helm.md").Section("Replace the CAs with cert-manager").Code("sh", "")
 	block = strings.Replace(block, "values.yaml", "~/values.yaml", 1) // the working directory is the checkout
 	outside, inside, found := strings.Cut(block, " &&\n  kubectl exec leasehold-0 -- /leasehold ")
 	require.True(t, found)
@@ -177,8 +202,11 @@ func (c *installation) secrets(t *testing.T) map[string]files {
 	return all
 }
 
+// running returns the nodes and the proxies.
 func (c *installation) running() []*pod {
-	return slices.DeleteFunc(slices.Collect(maps.Values(c.pods)), func(p *pod) bool { return closed(p.ended) })
+	return slices.DeleteFunc(slices.Collect(maps.Values(c.pods)), func(p *pod) bool {
+		return closed(p.ended) || strings.Contains(p.name, "-rollout-")
+	})
 }
 
 func (c *installation) request(t *testing.T, secret files, path string) request {

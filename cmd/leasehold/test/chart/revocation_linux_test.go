@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	batchv1 "k8s.io/api/batch/v1"
 )
 
 func fingerprint(t *testing.T, secret files) string {
@@ -37,19 +36,14 @@ func TestAnUpgradeRevokesCertificatesAndARollbackKeepsThemRevoked(t *testing.T) 
 			time.Sleep(time.Until(limit)) // times have whole seconds
 			c.apply(t, values, fmt.Sprintf("revoked: [user ann %s]", time.Now().Format(time.RFC3339)))
 			assert.Equal(t, template, c.set.Spec.Template)
-			if source == "cert-manager" { // as cmctl renew
-				c.api.put(name+"-user-ann", nil)
-				c.issueCertificates(t)
-				c.run(t, only[batchv1.CronJob](t, c.objects, "CronJob").Spec.JobTemplate.Spec)
-			}
 			c.apply(t, values)
 			c.apply(t, values, "revoked: ["+fingerprint(t, bob)+"]")
 			responds(http.StatusUnauthorized, bob, ann) // bob first: the nodes then have the last list
 			responds(http.StatusOK, admin, c.api.secretIn("a", name+"-user-ann"))
+			responds(http.StatusOK, c.user(t, "bob"))
 			if source != "job" {
 				return
 			}
-			responds(http.StatusOK, c.user(t, "bob"))
 
 			for _, secret := range []string{"-1-peer", "-ca", "-user-leasehold-chart"} {
 				hook := c.check(t, nil, values, "revoked: ["+fingerprint(t, c.api.secret(t, name+secret))+"]")
@@ -63,6 +57,32 @@ func TestAnUpgradeRevokesCertificatesAndARollbackKeepsThemRevoked(t *testing.T) 
 			c.apply(t, values, "revoked: [user ann]")
 			responds(http.StatusOK, bob)
 			responds(http.StatusUnauthorized, c.user(t, "ann"))
+		})
+	}
+}
+
+func TestARemovedUserOrGroupLosesAccess(t *testing.T) {
+	t.Parallel()
+	for _, source := range []string{"job", "cert-manager"} {
+		t.Run(source, func(t *testing.T) {
+			const users = "users: {ann: [system:masters], bob: [system:masters], eve: [system:masters]}"
+			values := noDelay + "\nreplicas: 1\ncertificates: {source: " + source + "}"
+			c := running(t, values, users)
+			responds := func(status int, secret files) { c.nodes[0].answers(t, leases(t, secret, "/lock"), status, "") }
+			ann, bob, eve := c.user(t, "ann"), c.user(t, "bob"), c.user(t, "eve")
+
+			c.api.locked(func() { delete(c.api.secrets, namespace+"/"+name+"-user-ann") }) // someone has tidied up
+			c.apply(t, values, "users: {bob: [guests], eve: [system:masters, guests]}")
+			responds(http.StatusUnauthorized, ann)
+			responds(http.StatusUnauthorized, bob)
+			responds(http.StatusForbidden, c.user(t, "bob"))
+			responds(http.StatusOK, eve)
+
+			c.apply(t, values)
+			responds(http.StatusUnauthorized, eve)
+			c.apply(t, values, users)
+			responds(http.StatusOK, c.user(t, "eve"))
+			responds(http.StatusUnauthorized, eve)
 		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	security "k8s.io/pod-security-admission/api"
 	"k8s.io/pod-security-admission/policy"
@@ -32,7 +33,7 @@ func variants(t *testing.T) map[string]objects {
 	return map[string]objects{
 		"defaults":     render(t),
 		"nulls":        render(t, "{config: null, users: null, resources: null, podLabels: null, jobs: null, certificates: {dnsNames: null, ipAddresses: null}}"),
-		"reused":       render(t, "{proxy: null, backups: null, prometheusRule: null, userNamespaces: null, quorumCheck: null}"),
+		"reused":       render(t, "{proxy: null, backups: null, prometheusRule: null, userNamespaces: null, quorumCheck: null, createPriorityClass: null}"),
 		"single":       render(t, "replicas: 1"),
 		"options":      render(t, options),
 		"cert-manager": render(t, options, certManager),
@@ -47,6 +48,9 @@ func TestObjectsMatchThePublishedSchemas(t *testing.T) {
 	schemaOf := publishedSchemas(t)
 	for variant, all := range variants(t) {
 		for _, object := range all {
+			if object.GetKind() == "StatefulSet" { // kube-apiserver takes its null for a missing field
+				unstructured.RemoveNestedField(object.Object, "spec", "updateStrategy", "rollingUpdate")
+			}
 			published := schemaOf(object.GroupVersionKind())
 			assert.NoError(t, published.Validate(object.Object), "%s: %s %s", variant, object.GetKind(), object.GetName())
 			if spec, ok := object.Object["spec"].(map[string]any); ok {
@@ -69,8 +73,9 @@ func TestPodsMeetTheRestrictedStandard(t *testing.T) {
 	}
 }
 
+// jobPods returns all Pods but those of the nodes and the proxies.
 func jobPods(t *testing.T, all objects) (pods []corev1.PodTemplateSpec) {
-	pods = append(podsOf(t, all, "Job"), ofKind[corev1.PodTemplateSpec](t, all, "Pod")...)
+	pods = slices.Concat(podsOf(t, all, "Job"), podsOf(t, all, "Deployment"), ofKind[corev1.PodTemplateSpec](t, all, "Pod"))
 	for _, job := range ofKind[batchv1.CronJob](t, all, "CronJob") {
 		pods = append(pods, job.Spec.JobTemplate.Spec.Template)
 	}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -47,6 +48,12 @@ func (p *pod) project(t *testing.T, sources []corev1.VolumeProjection) files {
 	for _, source := range sources {
 		if source.ConfigMap != nil {
 			maps.Copy(all, p.cluster.configMap(t, source.ConfigMap.Name))
+			continue
+		}
+		if source.DownwardAPI != nil {
+			for _, item := range source.DownwardAPI.Items {
+				all[item.Path] = []byte(p.annotations[strings.Split(item.FieldRef.FieldPath, "'")[1]])
+			}
 			continue
 		}
 		if source.Secret.Optional != nil && p.cluster.api.secretIn(namespace, source.Secret.Name) == nil {

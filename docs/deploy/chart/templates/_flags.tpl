@@ -1,6 +1,7 @@
 {{/* The flags of serve that the chart sets, in YAML. Kubernetes fills in $(LEASEHOLD_ID). */}}
 {{- define "leasehold.flags" -}}
 config: /etc/leasehold/$(LEASEHOLD_ID).yaml
+pod-config: /etc/leasehold/pod.yaml
 listen: ":7443"
 advertise-url: https://$(LEASEHOLD_ID).{{ include "leasehold.podDomain" . }}:7443
 tls-cert-file: /etc/leasehold/tls.crt

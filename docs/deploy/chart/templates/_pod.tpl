@@ -2,11 +2,30 @@
 {{- define "leasehold.pod" -}}
 enableServiceLinks: false
 securityContext: {{- toYaml (.Values.podSecurityContext | default dict) | nindent 2 }}
-{{- range $field, $value := pick .Values "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
+{{- range $field, $value := pick .Values "imagePullSecrets" "nodeSelector" "tolerations" }}
 {{- if $value }}
 {{ $field }}: {{ toJson $value }}
 {{- end }}
 {{- end }}
+{{- with .Values.priorityClassName | default (include "leasehold.ownPriorityClass" .) }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- end }}
+
+{{/* The name of the class that the chart creates, if it does. */}}
+{{- define "leasehold.ownPriorityClass" -}}
+{{- if and .Values.createPriorityClass (not .Values.priorityClassName) -}}
+leasehold.{{ .Release.Namespace }}.{{ include "leasehold.name" . }}
+{{- end -}}
+{{- end }}
+
+{{/* The part of a Job's spec that makes it a hook: it fails at once, unless a drain has stopped its Pod. */}}
+{{- define "leasehold.hookJob" -}}
+backoffLimit: 0
+podFailurePolicy:
+  rules:
+  - {action: Ignore, onPodConditions: [{type: DisruptionTarget, status: "True"}]}
+ttlSecondsAfterFinished: 3600
 {{- end }}
 
 {{/*

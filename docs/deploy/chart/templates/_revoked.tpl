@@ -20,3 +20,23 @@
 {{- end -}}
 {{- toJson $lines -}}
 {{- end }}
+
+{{/* The removed users whose Secrets still exist, in JSON. The Job has no record of users from before its first run. */}}
+{{- define "leasehold.leftOverUsers" -}}
+{{- $prefix := print (include "leasehold.name" .) "-user-" -}}
+{{- $users := set (include "leasehold.users" . | fromJson) "leasehold-proxy" list -}}
+{{- $found := list -}}
+{{- range (lookup "v1" "Secret" .Release.Namespace "").items -}}
+{{- $user := trimPrefix $prefix .metadata.name -}}
+{{- if and (hasPrefix $prefix .metadata.name) (not (hasKey $users $user)) -}}
+{{- $ours := eq (dig "metadata" "labels" "app.kubernetes.io/managed-by" "" .) "leasehold-pki" -}}
+{{- if and (eq $.Values.certificates.source "cert-manager") (eq (dig "metadata" "annotations" "cert-manager.io/certificate-name" "" .) .metadata.name) -}}
+{{- /* Someone else's Certificate may use the release's Issuer. */ -}}
+{{- $certificate := lookup "cert-manager.io/v1" "Certificate" $.Release.Namespace .metadata.name -}}
+{{- $ours = or (not $certificate) (eq (dig "metadata" "labels" "app.kubernetes.io/name" "" $certificate) "leasehold") -}}
+{{- end -}}
+{{- if $ours }}{{ $found = append $found $user }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- toJson $found -}}
+{{- end }}

@@ -13,7 +13,22 @@ template:
     {{- /* The steps run in order, so all but the last are init containers. */}}
     {{ if or $issues $own }}initContainers{{ else }}containers{{ end }}:
     - {{ include "leasehold.jobContainer" (list . "revoke") | indent 6 | trim }}
-      args: {{ concat (list "chart" "revoke" .Release.Namespace (print $name "-revoked")) (include "leasehold.revoked" . | fromJsonArray) | toJson }}
+      args:
+      - chart
+      - revoke
+      - {{ quote .Release.Namespace }}
+      - {{ $name }}-revoked
+      {{- range include "leasehold.revoked" . | fromJsonArray }}
+      - {{ quote . }}
+      {{- end }}
+      - --user-prefix={{ $name }}-user-
+      - --reissue={{ not $issues }}
+      {{- range $user, $groups := omit (include "leasehold.users" . | fromJson) "leasehold-chart" "leasehold-proxy" }}
+      - {{ printf "--user=%s=%s" $user (join "," $groups) | quote }}
+      {{- end }}
+      {{- range include "leasehold.leftOverUsers" . | fromJsonArray }}
+      - {{ print "--left-over=" . | quote }}
+      {{- end }}
     {{- if $issues }}
     {{- if not $own }}
     containers:
@@ -75,27 +90,28 @@ kind: Role
 rules:
 # RBAC cannot limit a create to names.
 - {apiGroups: [""], resources: [secrets], verbs: [create]}
-# Helm does not own the revocation list, so neither a rollback nor an uninstall shortens it.
-- {apiGroups: [""], resources: [secrets], verbs: [get, update], resourceNames: [{{ $name }}-revoked]}
 - {apiGroups: [""], resources: [services], verbs: [get], resourceNames: [{{ $name }}-proxy]}
-{{- if ne .Values.certificates.source "job" }}
-{{- with include "leasehold.userSecrets" . | fromJsonArray }}
-- {apiGroups: [""], resources: [secrets], verbs: [get, update], resourceNames: {{ toJson . }}}
-{{- end }}
-{{- else }}
+{{- if eq .Values.certificates.source "job" }}
 - {apiGroups: [""], resources: [secrets], verbs: [get], resourceNames: [{{ $name }}-ca, {{ $name }}-peer-ca]}
+{{- end }}
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, update]
   resourceNames:
+  # Helm does not own the revocation list, so neither a rollback nor an uninstall shortens it.
+  - {{ $name }}-revoked
+  {{- $users := include "leasehold.users" . | fromJson }}
+  {{- if eq .Values.certificates.source "job" }}
   - {{ $name }}-server
   {{- range until 9 }}
   - {{ $name }}-{{ . }}-peer
   {{- end }}
-  {{- range $user, $_ := include "leasehold.users" . | fromJson }}
+  {{- else }}
+  {{- $users = omit $users "leasehold-chart" "leasehold-proxy" }}
+  {{- end }}
+  {{- range $user, $_ := $users }}
   - {{ $name }}-user-{{ $user }}
   {{- end }}
-{{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -12,16 +12,12 @@ join:
 - {{ $name }}-{{ . }}.{{ include "leasehold.podDomain" $top }}:7543
 {{- end }}
 {{- end }}
-{{- with $top.Values.config }}
-{{- toYaml . | nindent 0 }}
-{{- end }}
 {{- end }}
 
 {{/* The files that the flags name. The hook gets them too. */}}
 {{- define "leasehold.files" -}}
-{{- with .Values.rights }}
-rights.yaml: | {{- dict "apiVersion" "v1" "kind" "List" "items" . | toYaml | nindent 4 }}
-{{- end }}
+{{- /* Also without rights, because outdated Pods may still read it. */}}
+rights.yaml: | {{- dict "apiVersion" "v1" "kind" "List" "items" (.Values.rights | default list) | toYaml | nindent 4 }}
 {{- if .Values.join.enabled }}
 front-proxy-ca.crt: {{ (include "leasehold.frontProxy" . | fromJson).ca | quote }}
 cluster.kubeconfig: |

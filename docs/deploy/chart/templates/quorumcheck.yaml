@@ -8,24 +8,27 @@
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 {{- end }}
 
-{{/* The nodes' files after the change. The first node's configuration also has its flags. */}}
+{{/* The nodes' files after the change. The first node's configuration also has its flags, and the value config. */}}
 {{- define "leasehold.checkFiles" -}}
 {{- $file := include "leasehold.nodeFile" (list . 0) -}}
 {{- $flags := include "leasehold.flags" . | replace "$(LEASEHOLD_ID)" (print (include "leasehold.name" .) "-0") | fromYaml -}}
-{{- range append (fromYaml $file | keys) "config" }}{{ $_ := unset $flags . }}{{ end -}}
+{{- range concat (fromYaml $file | keys) (list "config" "pod-config") }}{{ $_ := unset $flags . }}{{ end -}}
 check.yaml: | {{- print $file "\n" (toYaml $flags) | nindent 2 }}
+{{- with .Values.config }}
+{{- toYaml . | nindent 2 }}
+{{- end }}
 {{- include "leasehold.files" . }}
 {{- end }}
 
 {{- define "leasehold.checkJob" -}}
 {{- $name := include "leasehold.name" . -}}
-backoffLimit: 0
+{{ include "leasehold.hookJob" . }}
 activeDeadlineSeconds: 280
-ttlSecondsAfterFinished: 3600
 template:
   metadata: {{- include "leasehold.jobPodMetadata" (list . "check") | nindent 4 }}
   spec:
-    {{- include "leasehold.pod" . | nindent 4 }}
+    {{- /* The chart's own priority class may not exist before the change. */}}
+    {{- include "leasehold.pod" (dict "Values" (omit .Values "createPriorityClass")) | nindent 4 }}
     serviceAccountName: {{ $name }}-check
     restartPolicy: Never
     containers:
@@ -39,7 +42,6 @@ template:
       - --domain={{ include "leasehold.podDomain" . }}
       - --ca-dir=/etc/leasehold-ca
       - --replicas={{ if .Values.restore.enabled }}0{{ else }}{{ .Values.replicas }}{{ end }}
-      - --template={{ include "leasehold.nodeChecksum" . }}
       {{- range include "leasehold.revoked" . | fromJsonArray }}
       - {{ print "--revoke=" . | quote }}
       {{- end }}
@@ -91,8 +93,10 @@ template:
         {{- end }}
 {{- end }}
 
-{{- if ne (toJson .Values.quorumCheck) "false" }}
 {{- $name := include "leasehold.name" . }}
+{{- /* Only the hook lets a server-side apply change the update strategy to OnDelete. */}}
+{{- $rolling := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "updateStrategy" "rollingUpdate" dict }}
+{{- if or (ne (toJson .Values.quorumCheck) "false") $rolling }}
 {{- $files := include "leasehold.checkFiles" . }}
 {{- $job := include "leasehold.checkJob" . -}}
 apiVersion: v1
@@ -110,7 +114,7 @@ kind: Role
 rules:
 - {apiGroups: [""], resources: [pods], verbs: [get, list]}
 - {apiGroups: [batch], resources: [jobs], verbs: [get, delete], resourceNames: [{{ $name }}-restore, {{ $name }}{{ include "leasehold.pkiJobSuffix" . }}]}
-- {apiGroups: [apps], resources: [statefulsets], verbs: [get], resourceNames: [{{ $name }}]}
+- {apiGroups: [apps], resources: [statefulsets], verbs: [get, patch], resourceNames: [{{ $name }}]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -4,11 +4,13 @@
 {{- $selector := include "leasehold.selector" . | fromYaml -}}
 metadata:
   labels: {{- merge (dict) $selector (.Values.podLabels | default dict) | toYaml | nindent 4 }}
-  annotations: {{- merge (dict "checksum/config" (toJson .Values.config | sha256sum)) (.Values.podAnnotations | default dict) | toYaml | nindent 4 }}
+  {{- /* Not in the ConfigMap: an outdated Pod whose container restarts must not get settings that are meant for the next one. */}}
+  annotations: {{- merge (dict "leasehold/config" (toYaml (.Values.config | default dict))) (.Values.podAnnotations | default dict) | toYaml | nindent 4 }}
 spec:
   {{- include "leasehold.pod" . | nindent 2 }}
   serviceAccountName: {{ $name }}
   automountServiceAccountToken: {{ .Values.join.enabled | default false }}
+  # A graceful shutdown can take longer than the default of 30 s.
   terminationGracePeriodSeconds: 60
   affinity:
     {{- with .Values.nodeAffinity }}
@@ -84,6 +86,9 @@ spec:
       defaultMode: 288 # 0440
       sources:
       - configMap: {name: {{ $name }}}
+      - downwardAPI:
+          items:
+          - {path: pod.yaml, fieldRef: {fieldPath: "metadata.annotations['leasehold/config']"}}
       - secret: {name: {{ $name }}-server}
       - secret: {name: {{ $name }}-revoked}
       # A StatefulSet cannot give each pod its own Secret, and a subPath would miss renewals.
@@ -100,36 +105,38 @@ spec:
   {{- end }}
 {{- end }}
 
-{{/* It tells the quorum check which Pods a change restarts. */}}
-{{- define "leasehold.nodeChecksum" -}}
-{{ include "leasehold.nodeTemplate" . | fromYaml | toJson | sha256sum }}
+{{- define "leasehold.nodeSetSpec" -}}
+replicas: {{ .Values.replicas }}
+serviceName: {{ include "leasehold.name" . }}-peers
+# No pod is ready before the others run.
+podManagementPolicy: Parallel
+# Kubernetes' own rollout would ignore the disruption budget. The Deployment in rollout.yaml evicts the outdated Pods instead.
+# The null lets a client-side apply remove what kube-apiserver has filled in for the default strategy.
+updateStrategy: {type: OnDelete, rollingUpdate: null}
+selector:
+  matchLabels: {{- include "leasehold.selector" . | nindent 4 }}
+template: {{- include "leasehold.nodeTemplate" . | fromYaml | toYaml | nindent 2 }}
+volumeClaimTemplates:
+- apiVersion: v1
+  kind: PersistentVolumeClaim
+  metadata: {name: data}
+  spec: {{- include "leasehold.claim" . | nindent 4 }}
 {{- end }}
 
-{{- $name := include "leasehold.name" . }}
-{{- $selector := include "leasehold.selector" . | fromYaml -}}
+{{- define "leasehold.nodeSetChecksum" -}}
+{{ include "leasehold.nodeSetSpec" . | sha256sum }}
+{{- end -}}
+
 apiVersion: v1
 kind: ServiceAccount
 {{ include "leasehold.metadata" (list . "") }}
 {{- /* A restore omits the StatefulSet instead of scaling it to zero, so that `kubectl apply` leaves a running one alone. */}}
 {{- if not .Values.restore.enabled }}
-{{- $template := include "leasehold.nodeTemplate" . | fromYaml }}
-{{- $_ := set $template.metadata.annotations "checksum/template" (include "leasehold.nodeChecksum" .) }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 {{ include "leasehold.metadata" (list . "") }}
-spec:
-  replicas: {{ .Values.replicas }}
-  serviceName: {{ $name }}-peers
-  # No pod is ready before the others run.
-  podManagementPolicy: Parallel
-  # No minReadySeconds: it would delay the rollout but not a drain, so both would stop a Pod.
-  selector:
-    matchLabels: {{- toYaml $selector | nindent 6 }}
-  template: {{- toYaml $template | nindent 4 }}
-  volumeClaimTemplates:
-  - apiVersion: v1
-    kind: PersistentVolumeClaim
-    metadata: {name: data}
-    spec: {{- include "leasehold.claim" . | nindent 6 }}
+  annotations:
+    checksum/spec: {{ include "leasehold.nodeSetChecksum" . | quote }}
+spec: {{- include "leasehold.nodeSetSpec" . | nindent 2 }}
 {{- end }}

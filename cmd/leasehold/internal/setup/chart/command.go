@@ -1,4 +1,4 @@
-// Package chart has the commands that the Helm chart runs in its Jobs. Except for pki secrets, they work only in those Pods.
+// Package chart has the commands that the Helm chart runs beside the nodes. Except for pki secrets, they work only in those Pods.
 package chart
 
 import (
@@ -32,7 +32,7 @@ func Command(node NodeCheck, snapshot *cobra.Command) *cobra.Command {
 yourself.`,
 		Example: backupExample,
 	}
-	command.AddCommand(checkCommand(node), backupCommand(), deliverCommand(), restoreCommand(snapshot), revokeCommand())
+	command.AddCommand(checkCommand(node), backupCommand(), deliverCommand(), restoreCommand(snapshot), revokeCommand(), rolloutCommand(), waitCommand())
 	return command
 }
 
@@ -69,12 +69,17 @@ backups in the directory.`,
 }
 
 func saveBackup(ctx context.Context, config backups.Config, log io.Writer) error {
-	at, err := new(admin.Client).SnapshotSource(ctx)
-	if err != nil {
-		return err
-	}
 	var fetched bytes.Buffer
-	if err := admin.FetchSnapshot(ctx, at, &fetched); err != nil {
+	anyError := func(error) bool { return true } // the requests only read
+	err := repeat(ctx, networkDelay, anyError, func() error {
+		at, err := new(admin.Client).SnapshotSource(ctx)
+		if err != nil {
+			return err
+		}
+		fetched.Reset()
+		return admin.FetchSnapshot(ctx, at, &fetched)
+	})
+	if err != nil {
 		return err
 	}
 	manifest, state, err := backup.Receive(&fetched)

@@ -1,6 +1,7 @@
 package chart
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,20 +11,37 @@ import (
 	"slices"
 	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/setup/bundle"
 )
 
 // NodeCheck validates a node's configuration file and the files that it names, as far as they exist.
 type NodeCheck func(path string, lookup func(string) (string, bool), warnings io.Writer) error
 
+// configAnnotation holds the value config in the nodes' Pods.
+const configAnnotation = "leasehold/config"
+
 // checkMounts fails if the configuration names a path that the nodes' Pods would lack. It accepts those in the running configuration,
 // whose volumes an admission webhook or a patch may have added.
-func checkMounts(config, running string, mounts, writable []string) error {
-	paths, err := pathsIn(config)
+func (c *check) checkMounts(ctx context.Context, config string, mounts, writable []string) error {
+	next, err := os.ReadFile(config)
 	if err != nil {
 		return err
 	}
-	known, _ := pathsIn(running) // it is missing during an installation
+	paths, err := pathsIn(config, next)
+	if err != nil {
+		return err
+	}
+	set, err := c.statefulSet(ctx)
+	if err != nil && !apierrors.IsNotFound(err) {
+		return err
+	}
+	running, _ := os.ReadFile(filepath.Join(c.runningDir, c.podName(0)+".yaml")) // it is missing during an installation
+	if own, ok := set.Spec.Template.Annotations[configAnnotation]; ok {
+		running = []byte(own)
+	}
+	known, _ := pathsIn("", running) // an invalid configuration vouches for no path
 	var missing []error
 	for _, path := range slices.Sorted(maps.Keys(paths)) {
 		under := func(mount string) bool { return strings.HasPrefix(filepath.Clean(path)+"/", filepath.Clean(mount)+"/") }
@@ -40,11 +58,7 @@ func checkMounts(config, running string, mounts, writable []string) error {
 }
 
 // pathsIn returns the paths in a configuration file, each with its key.
-func pathsIn(file string) (map[string]string, error) {
-	data, err := os.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
+func pathsIn(file string, data []byte) (map[string]string, error) {
 	settings, err := bundle.ParseSettings(file, data)
 	if err != nil {
 		return nil, err

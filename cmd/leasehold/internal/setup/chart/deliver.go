@@ -14,12 +14,13 @@ import (
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
-
-	"github.com/leasehold/leasehold/httpapi/controllers"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
 // kubeconfigKey is also the key in the ConfigMap for clients. In a projected volume, the later source wins.
 const kubeconfigKey = "kubeconfig"
+
+var errNotIssued = errors.New("its certificate has not been issued")
 
 func deliverCommand() *cobra.Command {
 	var service, kubeconfig string
@@ -46,15 +47,14 @@ kubeconfig to each Secret.`,
 					kubeconfig = strings.ReplaceAll(kubeconfig, "//"+service+"."+args[0]+".svc:", "//"+net.JoinHostPort(ip, ""))
 				}
 			}
-			var failures []error // one missing namespace must not let the others' certificates expire
-			issued := time.Now().Add(time.Minute)
+			var failures []error                  // one missing namespace must not let the others' certificates expire
+			issued := time.Now().Add(time.Minute) // cert-manager may still be issuing a certificate
+			missing := func(err error) bool { return apierrors.IsNotFound(err) || errors.Is(err, errNotIssued) }
 			for _, target := range args[1:] {
 				namespace, name, _ := strings.Cut(target, "/")
-				err := copySecret(cmd.Context(), api, name, args[0], namespace, kubeconfig)
-				for errors.Is(err, errNotFound) && time.Now().Before(issued) { // cert-manager may still be issuing it
-					controllers.Pause(cmd.Context(), time.Second)
-					err = copySecret(cmd.Context(), api, name, args[0], namespace, kubeconfig)
-				}
+				err := repeat(cmd.Context(), time.Until(issued), missing, func() error {
+					return copySecret(cmd.Context(), api, name, args[0], namespace, kubeconfig)
+				})
 				if err != nil {
 					failures = append(failures, fmt.Errorf("secret %q: %w", target, err))
 					continue
@@ -76,7 +76,10 @@ func copySecret(ctx context.Context, api *kubeAPI, name, from, to, kubeconfig st
 	if err := cmp.Or(api.do(ctx, http.MethodGet, path(to), &target), api.do(ctx, http.MethodGet, path(from), &source)); err != nil {
 		return err
 	}
-	if delete(source.Data, kubeconfigKey); kubeconfig != "" && source.Data != nil {
+	if len(source.Data[corev1.TLSCertKey]) == 0 {
+		return errNotIssued
+	}
+	if delete(source.Data, kubeconfigKey); kubeconfig != "" {
 		source.Data[kubeconfigKey] = []byte(kubeconfig)
 	}
 	if maps.EqualFunc(source.Data, target.Data, bytes.Equal) {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/leasehold/leasehold/cluster/durable"
@@ -20,7 +21,7 @@ const restoreKey = "restoring"
 
 var errNotRestored = errors.New("the nodes would start without the backup")
 
-// job is the part of a Job that the hook reads.
+// job is the part of a Job that the hooks read.
 type job struct {
 	Metadata metav1.ObjectMeta
 	Status   struct{ Conditions []metav1.Condition }
@@ -36,23 +37,22 @@ func (j job) end() metav1.Condition {
 	return metav1.Condition{}
 }
 
-func (c *check) jobPath(name string) string {
-	return "/apis/batch/v1/namespaces/" + c.namespace + "/jobs/" + name
+func (r *release) jobPath(name string) string {
+	return "/apis/batch/v1/namespaces/" + r.namespace + "/jobs/" + name
 }
 
 // awaitRestore fails if a restore was requested and has not succeeded, unless the nodes run already.
 func (c *check) awaitRestore(ctx context.Context, limit time.Time) error {
-	var set struct{ Spec struct{ Replicas int } }
-	if err := c.api.do(ctx, http.MethodGet, c.setPath(), &set); set.Spec.Replicas > 0 || err != nil && !errors.Is(err, errNotFound) {
+	if set, err := c.statefulSet(ctx); set.Spec.Replicas > 0 || err != nil && !apierrors.IsNotFound(err) {
 		return err
 	}
 	for name := c.name + "-restore"; ; controllers.Pause(ctx, time.Second) {
 		var found job
 		var state string
 		switch err := c.api.do(ctx, http.MethodGet, c.jobPath(name), &found); {
-		case errors.Is(err, errNotFound) && durable.Exists(filepath.Join(c.runningDir, restoreKey)):
+		case apierrors.IsNotFound(err) && durable.Exists(filepath.Join(c.runningDir, restoreKey)):
 			state = "does not exist"
-		case errors.Is(err, errNotFound), found.end().Type == "Complete":
+		case apierrors.IsNotFound(err), found.end().Type == "Complete":
 			return nil
 		case err != nil:
 			return err
@@ -88,7 +88,7 @@ func (c *check) deleteJob(ctx context.Context, name string, limit time.Time) err
 		controllers.Pause(ctx, 200*time.Millisecond)
 		err = c.api.do(ctx, http.MethodGet, c.jobPath(name), &found)
 	}
-	if errors.Is(err, errNotFound) {
+	if apierrors.IsNotFound(err) {
 		return nil
 	}
 	return cmp.Or(err, fmt.Errorf("the previous Job %s is still terminating", name))

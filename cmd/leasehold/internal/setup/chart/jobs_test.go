@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 )
 
 func TestHookDeletesOnlyJobsOfEarlierChanges(t *testing.T) {
@@ -32,7 +33,7 @@ func TestHookDeletesOnlyJobsOfEarlierChanges(t *testing.T) {
 		"a mistaken restore of running nodes":     {"leasehold-restore", 3, old, "Failed", true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := check{change: change{name: "leasehold", replicas: test.replicas}, created: time.Unix(1e9, 0)}
+			c := check{release: release{name: "leasehold"}, replicas: test.replicas, created: time.Unix(1e9, 0)}
 			var found job
 			found.Metadata.CreationTimestamp = metav1.NewTime(c.created.Add(-test.age))
 			if test.end != "" {
@@ -49,7 +50,9 @@ func TestHookDeletesOnlyJobsOfEarlierChanges(t *testing.T) {
 				assert.NoError(t, json.NewEncoder(w).Encode(found))
 			}))
 			defer server.Close()
-			c.api = &kubeAPI{server.Client(), server.URL}
+			var err error
+			c.api, err = connect(&rest.Config{Host: server.URL}, 0)
+			require.NoError(t, err)
 
 			require.NoError(t, c.deleteJob(t.Context(), test.job, time.Now().Add(time.Minute)))
 			assert.Equal(t, test.deleted, deleted.Load())

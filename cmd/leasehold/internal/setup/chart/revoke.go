@@ -4,26 +4,30 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/leasehold/leasehold/cmd/internal/revocation"
 )
 
 func revokeCommand() *cobra.Command {
-	return &cobra.Command{
+	var users chartUsers
+	var current []string
+	command := &cobra.Command{
 		Use:   "revoke NAMESPACE SECRET [LINE...]",
 		Short: "Add lines to the revocation list in a Secret",
 		Long: `Add lines to the revocation list in a Secret, which is created if necessary.
-Lines are never removed, so "helm rollback" does not undo a revocation.`,
+Lines are never removed, so "helm rollback" does not undo a revocation.
+
+With --user-prefix, the command also revokes the certificates of each user who
+was removed, or has left a group, since its last run.`,
 		Example: `  # Revoke all certificates of a user
   leasehold chart revoke leasehold leasehold-revoked "user app"`,
 		Args: cobra.MinimumNArgs(2),
@@ -36,9 +40,24 @@ Lines are never removed, so "helm rollback" does not undo a revocation.`,
 			if err != nil {
 				return err
 			}
-			return extendList(cmd.Context(), api, args[0], args[1], added, cmd.OutOrStdout())
+			users.store, users.groups = &secretStore{api, args[0]}, map[string][]string{}
+			for _, text := range current {
+				who := parseUser(text)
+				users.groups[who.User] = who.Groups
+			}
+			list, err := extendList(cmd.Context(), args[1], added.Entries(), users, cmd.OutOrStdout())
+			if err != nil || !users.reissue {
+				return err
+			}
+			return users.clearRevoked(cmd.Context(), list, cmd.OutOrStdout())
 		},
 	}
+	flags := command.Flags()
+	flags.StringVar(&users.prefix, "user-prefix", "", "what precedes a user's name in the name of that user's Secret")
+	flags.StringArrayVar(&current, "user", nil, "current user, as USER or USER=GROUP,GROUP")
+	flags.StringArrayVar(&users.leftOver, "left-over", nil, "removed user whose Secret still exists")
+	flags.BoolVar(&users.reissue, "reissue", false, "empty the Secret of a current user whose certificate is revoked, so that cert-manager issues a new one")
+	return command
 }
 
 func parseLines(lines []string) (*revocation.List, error) {
@@ -49,36 +68,46 @@ func parseLines(lines []string) (*revocation.List, error) {
 	return list, nil
 }
 
-// extendList prints the resulting list. Of two concurrent runs, one fails with a conflict.
-func extendList(ctx context.Context, api *kubeAPI, namespace, name string, added *revocation.List, out io.Writer) error {
-	var secret corev1.Secret
-	secrets := "/api/v1/namespaces/" + namespace + "/secrets"
-	method, path := http.MethodPut, secrets+"/"+name
-	if err := api.do(ctx, http.MethodGet, path, &secret); errors.Is(err, errNotFound) {
-		method, path = http.MethodPost, secrets
-		secret.Name, secret.Data = name, map[string][]byte{revocation.SecretKey: []byte(revocation.Header)}
-	} else if err != nil {
-		return err
+// extendList prints and returns the resulting list. Of two concurrent runs, one fails with a conflict.
+func extendList(ctx context.Context, name string, added []revocation.Entry, users chartUsers, out io.Writer) (*revocation.List, error) {
+	secret, err := users.store.read(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	write := users.store.update
+	if !stored(secret) {
+		write = users.store.create
+		secret = &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: map[string][]byte{revocation.SecretKey: []byte(revocation.Header)}}
 	}
 	current, err := revocation.Parse(secret.Data[revocation.SecretKey])
 	if err != nil {
-		return fmt.Errorf("%s in secret %q: %w", revocation.SecretKey, name, err)
+		return nil, fmt.Errorf("%s in secret %q: %w", revocation.SecretKey, name, err)
 	}
+	if users.prefix != "" {
+		withdrawn, err := users.recordIn(ctx, secret)
+		if err != nil {
+			return nil, err
+		}
+		added = append(added, withdrawn...)
+	}
+
 	next := []byte(revocation.Header)
 	for _, entry := range current.Entries() {
 		next = fmt.Appendln(next, entry)
 	}
-	for _, entry := range added.Entries() {
+	for _, entry := range added {
 		if !current.Covers(entry) {
 			next = fmt.Appendln(next, entry)
 		}
 	}
 	secret.Data[revocation.SecretKey] = next
-	if err := api.do(ctx, method, path, &secret); err != nil {
-		return err
+	if err := write(ctx, secret); err != nil {
+		return nil, err
 	}
-	_, err = out.Write(next)
-	return err
+	if _, err := out.Write(next); err != nil {
+		return nil, err
+	}
+	return revocation.Parse(next)
 }
 
 // checkInUse fails if the lines revoke a certificate that the nodes need. dir has those as SECRET.pem.

@@ -104,9 +104,8 @@ func (f *secretsFlags) families() (clients, peers family, err error) {
 	}
 	clients = family{authority: f.prefix + "-ca", leaves: []leaf{{f.prefix + "-server", server, true}}, names: f.names}
 	for _, text := range f.users {
-		user, groups, _ := strings.Cut(text, "=")
-		who := ca.Person{User: user, Groups: strings.FieldsFunc(groups, func(r rune) bool { return r == ',' })}
-		if err := clients.add(leaf{f.prefix + "-user-" + user, who.Template(), false}); err != nil {
+		who := parseUser(text)
+		if err := clients.add(leaf{f.prefix + "-user-" + who.User, who.Template(), false}); err != nil {
 			return clients, peers, fmt.Errorf("--user: %q: %w", text, err)
 		}
 	}
@@ -117,6 +116,12 @@ func (f *secretsFlags) families() (clients, peers family, err error) {
 		}
 	}
 	return clients, peers, nil
+}
+
+// parseUser reads USER or USER=GROUP,GROUP.
+func parseUser(text string) ca.Person {
+	user, groups, _ := strings.Cut(text, "=")
+	return ca.Person{User: user, Groups: strings.FieldsFunc(groups, func(r rune) bool { return r == ',' })}
 }
 
 // family names the Secret of an authority, and those of the certificates that it signs.

@@ -22,7 +22,6 @@ nodeSelector: {kubernetes.io/os: linux}
 tolerations: [{key: dedicated, operator: Exists}]
 priorityClassName: system-cluster-critical
 podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}
-proxy: {enabled: true}
 userNamespaces: {"123": ["456", team]}
 backups: {enabled: true, volume: {persistentVolumeClaim: {claimName: backups}}}
 prometheusRule: {enabled: true, labels: {release: prometheus}}

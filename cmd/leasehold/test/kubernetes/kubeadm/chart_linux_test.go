@@ -1,7 +1,6 @@
 package kubeadm
 
 import (
-	"crypto/rand"
 	"fmt"
 	"strings"
 	"testing"
@@ -19,10 +18,16 @@ func TestChart(t *testing.T) {
 		{"Install", c.install},
 		{"Drain", c.drain},
 		{"DrainDuringRollout", c.drainDuringRollout},
+		{"EvictionsDuringUpgrades", c.evictionsDuringUpgrades},
+		{"StuckRollout", c.stuckRollout},
+		{"EveryWay", c.everyWay},
+		{"NotReadyWorker", c.notReadyWorker},
 		{"DeadWorker", c.deadWorker},
 		{"FullHosts", c.fullHosts},
+		{"SlowNetwork", c.slowNetwork},
 		{"Credentials", c.credentials},
 		{"Revoke", c.revoke},
+		{"RemovedUser", c.removedUser},
 		{"UnsafeUpgrade", c.unsafeUpgrade},
 		{"LostVolumes", c.lostVolumes},
 		{"Scale", c.scale},
@@ -44,28 +49,28 @@ func (c *chartTest) startAdminElectors(t *testing.T) *electors {
 	return c.startElectors(t, "leasehold", adminVolume, withClientGo, withLeaselock)
 }
 
-// correctedInstall corrects one mistake after another: a misspelled image, requests that fit no host, and a missing Secret.
+// correctedInstall corrects one mistake after another: a misspelled image, requests that fit no host, and a missing file, which makes
+// the containers exit.
 func (c *chartTest) correctedInstall(t *testing.T) {
 	c.resetRelease(t)
 	c.setValues(t, `{image: {repository: registry.example.org/leashold, pullPolicy: Never}, resources: {requests: {cpu: 100}},
-  extraVolumes: [{name: a, secret: {secretName: missing}}], extraVolumeMounts: [{name: a, mountPath: /a}],
+  config: {token-auth-file: /a/tokens}, extraVolumes: [{name: a, emptyDir: {}}], extraVolumeMounts: [{name: a, mountPath: /a}],
   rights: [{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: a},
     roleRef: {kind: ClusterRole, name: "leasehold:electer"}, subjects: [{kind: User, name: a}]}]}`)
-	c.fails(t, strings.Replace(readChartSection(t, "Install")[0], "--wait", "--wait --timeout 15s", 1))
-	var printed string
-	for _, correction := range []string{"image: {repository: " + chartRepository + "}", "resources: null", "{extraVolumes: null, extraVolumeMounts: null}"} {
-		c.eventually(t, "kubectl get pod leasehold-0 leasehold-1 leasehold-2")
-		c.setValues(t, correction)
-		out := c.follow(t, "If Helm times out")
-		assert.Contains(t, out, "grants no permissions because there is no ClusterRole")
-		printed = capture(t, out, "run `(kubectl .* delete pod .*)`")
-		c.succeeds(t, printed)
+	c.fails(t, strings.Replace(readChartSection(t, "Install")[0], "--create-namespace", "--create-namespace --timeout 15s", 1))
+	for _, next := range []struct{ correction, problem string }{
+		{"image: {repository: " + chartRepository + "}", "cannot be scheduled"},
+		{"resources: null", "/a/tokens"},
+	} {
+		c.setValues(t, next.correction)
+		assert.Contains(t, c.fails(t, strings.TrimSpace(readChartSection(t, "If Helm times out")[0])+" --timeout 45s"), next.problem)
 	}
-	c.awaitHealthy(t, 3)
-	assert.Contains(t, c.succeeds(t, printed), "No resources found", "the command must not delete a corrected Pod")
-	assert.NotContains(t, c.follow(t, "If Helm times out"), "delete pod")
+	c.setValues(t, "config: null")
+	assert.Contains(t, c.follow(t, "If Helm times out"), "grants no permissions because there is no ClusterRole")
+	c.succeeds(t, allUpdated+"\nhelm test leasehold")
 }
 
+// install sets only the image. The parts that follow rely on the defaults for the proxies and the priority.
 func (c *chartTest) install(t *testing.T) {
 	c.resetRelease(t)
 	assert.Contains(t, c.follow(t, "Install"), "healthy: all 3 nodes are ready")
@@ -84,38 +89,6 @@ func (c *chartTest) drain(t *testing.T) {
 			c.succeeds(t, fmt.Sprintf("kubectl uncordon host%d host%d", worker, next))
 			c.succeeds(t, "kubectl wait pods -l app.kubernetes.io/component=node --for condition=PodScheduled --timeout 2m")
 		}
-		c.awaitHealthy(t, 3)
-	})
-}
-
-// drainDuringRollout keeps each drained worker cordoned until the rollout has gone as far as it can without that worker's Pod.
-func (c *chartTest) drainDuringRollout(t *testing.T) {
-	const drain = "kubectl drain host%d --ignore-daemonsets --timeout 5m"
-	e := c.startAdminElectors(t)
-	for _, pods := range []struct{ replaced, drained int }{{2, 0}, {2, 1}, {1, 2}} {
-		worker, mark := c.workerOf(t, fmt.Sprint("leasehold-", pods.drained)), rand.Text()
-		updated := func(ordinal int) string {
-			return fmt.Sprintf("kubectl wait pod/leasehold-%d --for jsonpath={.metadata.annotations.rollout}=%s", ordinal, mark)
-		}
-		e.keepsLeases(t, func() {
-			c.setValues(t, fmt.Sprintf("podAnnotations: {rollout: %q}", mark))
-			c.succeeds(t, helmUpgrade)
-			c.eventually(t, updated(pods.replaced))
-			c.succeeds(t, fmt.Sprintf(drain, worker))
-			for i := 2; i > pods.drained; i-- {
-				c.eventually(t, fmt.Sprintf("%s; kubectl wait pod/leasehold-%d --for condition=Ready", updated(i), i))
-			}
-			c.succeeds(t, fmt.Sprintf("kubectl uncordon host%d; kubectl rollout status statefulset/leasehold --timeout 5m", worker))
-			c.awaitHealthy(t, 3)
-		})
-	}
-	// The drain and the hook both wait for a new Pod. The hook must see the eviction.
-	e.keepsLeases(t, func() {
-		worker := c.workerOf(t, "leasehold-0")
-		c.succeeds(t, "kubectl delete pod leasehold-1")
-		assert.Contains(t, c.fails(t, fmt.Sprintf(drain, worker)+" --pod-selector app.kubernetes.io/component=node > /dev/null 2>&1 &\n"+
-			helmUpgrade+"--set podAnnotations.rollout=rejected"), "first bring back leasehold-0")
-		c.succeeds(t, fmt.Sprintf("kubectl uncordon host%d", worker))
 		c.awaitHealthy(t, 3)
 	})
 }
@@ -162,13 +135,29 @@ kubectl -n default wait pod/filler --for condition=PodScheduled=false --timeout 
 kubectl -n default get pod filler -o jsonpath='victims on: [{.status.nominatedNodeName}]'; kubectl -n default delete pod filler
 done`
 	c.startAdminElectors(t).keepsLeases(t, func() {
-		c.succeeds(t, "kubectl delete priorityclass leasehold --ignore-not-found")
-		c.follow(t, "Set a priority")
-		for _, class := range []string{"leasehold", "system-cluster-critical"} {
-			c.succeeds(t, helmUpgrade+"--wait --wait-for-jobs --set priorityClassName="+class)
-			c.awaitHealthy(t, 3)
-			c.eventually(t, `kubectl get pods -o json | jq -e '.items | all(.metadata.deletionTimestamp == null)'`)
-			assert.Equal(t, 2, strings.Count(c.succeeds(t, fill), "victims on: []"), class)
+		c.eventually(t, `kubectl get pods -o json | jq -e '.items | all(.metadata.deletionTimestamp == null)'`)
+		assert.Equal(t, 2, strings.Count(c.succeeds(t, fill), "victims on: []"))
+	})
+}
+
+// slowNetwork rejects the workers' new connections to kube-apiserver and to the nodes until the hook and a backup have begun.
+func (c *chartTest) slowNetwork(t *testing.T) {
+	c.awaitHealthy(t, 3)
+	c.succeeds(t, helmUpgrade+`--set-json 'backups={"enabled": true, "volume": {"emptyDir": {}}}'`)
+	rule := func(change string) {
+		for _, worker := range workers {
+			c.on(t, worker, "for port in 6443 7443; do iptables -w -t filter "+change+" FORWARD -s 10.244.0.0/16 -p tcp --syn --dport $port -j REJECT; done")
+		}
+	}
+	rule("-I")
+	c.succeeds(t, "kubectl delete job slow --ignore-not-found; kubectl create job slow --from=cronjob/leasehold-backup")
+	c.during(t, helmUpgrade, func() {
+		defer rule("-D")
+		for _, component := range []string{"backup", "check"} {
+			c.eventually(t, "kubectl wait pods --for condition=Ready --timeout 5s -l app.kubernetes.io/component="+component)
 		}
 	})
+	c.succeeds(t, "kubectl wait job/slow --for condition=Complete --timeout 1m")
+	assert.Empty(t, c.succeeds(t, "kubectl get job slow -o jsonpath={.status.failed}"))
+	c.succeeds(t, "kubectl delete job slow")
 }

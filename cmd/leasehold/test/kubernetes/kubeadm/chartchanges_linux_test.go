@@ -16,6 +16,8 @@ const (
 	helmUpgrade = "helm upgrade leasehold docs/deploy/chart --values values.yaml "
 	inFirstPod  = "kubectl exec leasehold-0 -- /leasehold "
 	restoreFlag = "--set restore.enabled=true,restore.volume.secret.secretName=backup"
+
+	revocationList = `kubectl get secret leasehold-revoked -o go-template='{{index .data "revoked.txt" | base64decode}}'`
 )
 
 // processes identifies the running containers of some Pods.
@@ -33,37 +35,30 @@ func (c *chartTest) withFirstPodDown(t *testing.T, steps func()) {
 	host, others := fmt.Sprint("host", c.workerOf(t, "leasehold-0")), c.processes(t, "leasehold-1 leasehold-2")
 	c.succeeds(t, "kubectl cordon "+host+"; kubectl delete pod leasehold-0")
 	steps()
-	c.succeeds(t, "kubectl uncordon "+host)
-	c.awaitHealthy(t, 3)
 	assert.Equal(t, others, c.processes(t, "leasehold-1 leasehold-2"))
+	c.succeeds(t, "kubectl uncordon "+host)
 }
 
 func (c *chartTest) unsafeUpgrade(t *testing.T) {
-	c.startAdminElectors(t).keepsLeases(t, func() {
+	c.keepsQuorum(t, c.startAdminElectors(t), func() {
 		assert.Contains(t, c.fails(t, helmUpgrade+`--set-json 'rights=[{"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding", "metadata": {"name": "a"}, "subject": []}]'`),
 			"could not start with these values")
 		c.withFirstPodDown(t, func() {
-			assert.Contains(t, c.fails(t, helmUpgrade+"--set config.log-format=json"), "first bring back leasehold-0")
 			assert.Contains(t, c.fails(t, helmUpgrade+restoreFlag), "would stop the running nodes")
+			assert.Contains(t, c.fails(t, helmUpgrade+"--set config.log-format=json --timeout 30s"), "leasehold-0 cannot be scheduled")
 		})
-		others := c.processes(t, "leasehold-0 leasehold-1")
-		c.succeeds(t, helmUpgrade+"--set users.other={other}") // helm rollback returns here, not to the rejected revision
-		c.succeeds(t, helmUpgrade+"--set config.history-age=wrong --no-hooks")
-		c.eventually(t, "kubectl logs leasehold-2 | grep history-age")
-		c.succeeds(t, "helm rollback leasehold --wait")
-		c.awaitHealthy(t, 3)
-		assert.Equal(t, others, c.processes(t, "leasehold-0 leasehold-1"))
+		c.eventually(t, allUpdated) // the rollout continues by itself
 	})
 }
 
 func (c *chartTest) scale(t *testing.T) {
 	c.startAdminElectors(t).keepsLeases(t, func() {
-		// Five Pods share three workers. The first change also replaces the proxies, and the second has to wait for its rollout.
+		// Five Pods share three workers. The first change also replaces the proxies, and the second interrupts its rollout.
 		c.setValues(t, "{antiAffinity: {required: false}, proxy: {resources: {requests: {cpu: 60m}}}}")
-		c.succeeds(t, helmUpgrade)
-		c.setValues(t, `podAnnotations: {second: "true"}`)
-		c.succeeds(t, helmUpgrade+"--wait")
-		c.awaitHealthy(t, 3)
+		c.succeeds(t, helmUpgrade+"--no-hooks")
+		c.changeTemplate(t)
+		c.succeeds(t, helmUpgrade+"\n"+allUpdated)
+		c.eventually(t, `kubectl get pods -o json | jq -e '.items | all(.metadata.deletionTimestamp == null)'`)
 		running := func() string {
 			return c.processes(t, "leasehold-0 leasehold-1 leasehold-2") + c.processes(t, "-l app.kubernetes.io/component=proxy-leasehold")
 		}
@@ -71,7 +66,7 @@ func (c *chartTest) scale(t *testing.T) {
 		for range 2 { // the second time with the removed members' volumes
 			c.follow(t, "Scale the cluster")
 			c.awaitVoters(t, 5)
-			c.succeeds(t, "helm rollback leasehold --wait")
+			c.succeeds(t, "helm rollback leasehold")
 			c.setValues(t, "replicas: null")
 			c.awaitVoters(t, 3)
 		}
@@ -79,7 +74,7 @@ func (c *chartTest) scale(t *testing.T) {
 	})
 }
 
-// credentials takes the documented lock in another namespace, before and after a renewal. The upgrade that adds the user times out.
+// credentials takes the documented lock in another namespace, before and after a renewal.
 func (c *chartTest) credentials(t *testing.T) {
 	const lock = `kubectl create -n team-a -f - <<E
 apiVersion: v1
@@ -101,10 +96,7 @@ kubectl -n team-a delete pod app
 kubectl -n team-a get secret leasehold-user-app -o jsonpath={.data} | sha256sum`
 	script := fmt.Sprintf(lock, chartRepository, version.Number, strings.Replace(adminVolume, "admin", "app", 1))
 	c.resetNamespace(t, "team-a")
-	c.withNotReadyWorker(t, func() {
-		c.setValues(t, readChartValues(t, "Connect a client"))
-		assert.Contains(t, c.fails(t, strings.TrimSpace(readChartSection(t, "Connect a client")[0])+" --timeout 40s"), "DaemonSet")
-	})
+	c.follow(t, "Connect a client")
 	first := c.succeeds(t, script)
 	c.follow(t, "Connect a client")
 	assert.Equal(t, first, c.succeeds(t, script), "an upgrade keeps the delivered Secret")
@@ -148,6 +140,7 @@ func (c *chartTest) lostVolumes(t *testing.T) {
 	revisions = append(revisions, c.revision(t))
 
 	c.succeeds(t, "kubectl delete pvc/data-leasehold-{0,1,2} pod/leasehold-{0,1,2}")
+	c.eventually(t, "kubectl logs leasehold-0 | grep 'so that the Leases of any former cluster can expire'")
 	c.awaitVoters(t, 3)
 	assert.False(t, c.hasMarker(t))
 	e.awaitRenewals(t)
@@ -194,7 +187,7 @@ func (c *chartTest) restore(t *testing.T) {
 
 // applyRendered returns the script that replaces values.yaml, and applies the release without Helm's hooks or lookups.
 func applyRendered(t *testing.T, values string) string {
-	return fmt.Sprintf("echo '{image: {repository: %s}, proxy: {enabled: true}, antiAffinity: {required: false}, %s}' > values.yaml\n%s",
+	return fmt.Sprintf("echo '{image: {repository: %s}, antiAffinity: {required: false}, %s}' > values.yaml\n%s",
 		chartRepository, values, readChartSection(t, "Apply rendered manifests")[0])
 }
 
@@ -203,7 +196,6 @@ func (c *chartTest) rendered(t *testing.T) {
 	apply := func(values string) string { return applyRendered(t, values) }
 	c.resetNamespace(t, "leasehold")
 	c.succeeds(t, apply("replicas: 1"))
-	c.eventually(t, inFirstPod+"status --wait 1m; kubectl rollout status daemonsets --timeout 1m")
 	c.startElectors(t, "leasehold", adminVolume, withClientGo, withLeaselock).keepsLeases(t, func() {
 		for _, replicas := range []int{5, 3} {
 			c.succeeds(t, apply(fmt.Sprint("replicas: ", replicas)))
@@ -212,12 +204,15 @@ func (c *chartTest) rendered(t *testing.T) {
 		c.succeeds(t, "kubectl diff -f leasehold.yaml")
 		c.withFirstPodDown(t, func() {
 			c.succeeds(t, "helm template leasehold docs/deploy/chart -f values.yaml --no-hooks "+restoreFlag+" | kubectl apply -f -")
-			assert.Contains(t, c.fails(t, apply("config: {log-format: json}")), "first bring back leasehold-0")
-			patch := fmt.Sprintf(`mkdir -p patched && cp leasehold.yaml patched/ &&
-  echo '{resources: [leasehold.yaml], images: [{name: %s, newTag: %s}]}' > patched/kustomization.yaml &&
-  kubectl kustomize patched > leasehold.yaml && check=`, chartRepository, otherTag)
-			assert.Contains(t, c.fails(t, strings.Replace(apply("replicas: 3"), "check=", patch, 1)), "first bring back leasehold-0")
+			assert.Contains(t, c.fails(t, apply("config: {history-age: wrong}")), "could not start with these values")
 		})
+		// A patch of the StatefulSet changes no checksum.
+		const patch = `mkdir -p patched && cp leasehold.yaml patched/ &&
+  echo '{resources: [leasehold.yaml], patches: [{target: {kind: StatefulSet},
+    patch: "[{op: add, path: /spec/template/metadata/labels/patched, value: a}]"}]}' > patched/kustomization.yaml &&
+  kubectl kustomize patched > leasehold.yaml && check=`
+		c.succeeds(t, strings.Replace(apply("replicas: 3"), "check=", patch, 1))
+		c.succeeds(t, allUpdated+"\nkubectl get pods -l patched=a -o name | wc -l | grep -x 3")
 	})
 }
 
@@ -238,45 +233,71 @@ func (c *chartTest) renderedRestore(t *testing.T) {
 	assert.True(t, c.hasMarker(t))
 }
 
-// formerRelease upgrades the chart and the image of the former release, installed without a values file, and rolls back.
+// formerRelease upgrades the chart and the image of the former release, and rolls back. It is installed without a values file: first as
+// its guide says, and then without proxies and with a client-side apply, as in Helm 3. The upgrade also removes a user.
 func (c *chartTest) formerRelease(t *testing.T) {
 	export := capture(t, readPage(t, "operations/helm.md").section("Upgrade").Text, "`(helm get values [^`]*)`")
-	c.resetNamespace(t, "leasehold")
-	c.succeeds(t, fmt.Sprintf("helm install leasehold ./%[1]s --wait --set proxy.enabled=true,image.repository=%[2]s,image.tag=%[1]s",
-		formerName, chartRepository))
-	c.startAdminElectors(t).keepsLeases(t, func() {
-		c.succeeds(t, export)
-		c.setValues(t, "{image: {tag: "+version.Number+"}, priorityClassName: system-cluster-critical}")
-		c.follow(t, "Upgrade")
-		assert.Empty(t, c.succeeds(t, "kubectl get statefulset leasehold -o jsonpath={.spec.minReadySeconds}"))
-		c.follow(t, "Replace one volume")
-		c.awaitVoters(t, 3)
-		c.succeeds(t, "helm rollback leasehold --wait")
-		c.awaitHealthy(t, 3)
-	})
+	for _, values := range []string{"proxy.enabled=true,priorityClassName=system-cluster-critical", "config.log-format=json --server-side=false"} {
+		c.resetNamespace(t, "leasehold")
+		c.succeeds(t, fmt.Sprintf("helm install leasehold ./%[1]s --wait --set image.repository=%[2]s,image.tag=%[1]s,users.gone={a},%[3]s",
+			formerName, chartRepository, values))
+		c.keepsQuorum(t, c.startAdminElectors(t), func() {
+			c.succeeds(t, export)
+			c.setValues(t, "{image: {tag: "+version.Number+"}, users: null}")
+			c.follow(t, "Upgrade")
+			c.succeeds(t, allUpdated)
+			assert.Contains(t, c.succeeds(t, revocationList), `user "gone"`)
+			c.succeeds(t, "helm rollback leasehold --wait\n"+allUpdated)
+			c.awaitHealthy(t, 3)
+		})
+	}
+}
+
+// saveCredentials copies a user's Secret to files whose names begin with prefix.
+func (c *chartTest) saveCredentials(t *testing.T, user, prefix string) {
+	c.succeeds(t, fmt.Sprintf(`for file in ca.crt tls.crt tls.key; do
+		kubectl get secret leasehold-user-%s -o go-template="{{index .data \"$file\" | base64decode}}" > %s-$file; done`, user, prefix))
+}
+
+// respondsTo returns a script that succeeds if each node's response to a copy of credentials contains a text.
+func respondsTo(prefix, text string) string {
+	return fmt.Sprintf(`for pod in leasehold-{0,1,2}; do
+		{ kubectl --kubeconfig /dev/null --server https://$(kubectl get pod $pod -o jsonpath={.status.podIP}):7443 --tls-server-name localhost \
+			--certificate-authority %[1]s-ca.crt --client-certificate %[1]s-tls.crt --client-key %[1]s-tls.key \
+			get --raw /apis/coordination.k8s.io/v1/leases 2>&1 || :; } | grep -o '%[2]s'; done`, prefix, text)
 }
 
 // revoke revokes a copy of the administrator's certificate while another user holds Leases, and then rolls back.
 func (c *chartTest) revoke(t *testing.T) {
-	const (
-		save = `for file in ca.crt tls.crt tls.key; do
-			kubectl get secret leasehold-user-admin -o go-template="{{index .data \"$file\" | base64decode}}" > %s-$file; done`
-		ask = `for pod in leasehold-{0,1,2}; do
-			{ kubectl --kubeconfig /dev/null --server https://$(kubectl get pod $pod -o jsonpath={.status.podIP}):7443 --tls-server-name localhost \
-				--certificate-authority %[1]s-ca.crt --client-certificate %[1]s-tls.crt --client-key %[1]s-tls.key \
-				get --raw /apis/coordination.k8s.io/v1/leases 2>&1 || :; } | grep -o '%[2]s'; done`
-		pods = "leasehold-0 leasehold-1 leasehold-2"
-	)
+	const pods = "leasehold-0 leasehold-1 leasehold-2"
 	c.awaitHealthy(t, 3)
 	c.setValues(t, "users: {holder: [system:masters]}")
-	c.succeeds(t, helmUpgrade+"--wait --wait-for-jobs\n"+fmt.Sprintf(save, "lost"))
+	c.succeeds(t, helmUpgrade)
+	c.saveCredentials(t, "admin", "lost")
 	before := c.processes(t, pods)
 	c.startElectors(t, "leasehold", strings.Replace(adminVolume, "admin", "holder", 1), withClientGo, withLeaselock).keepsLeases(t, func() {
-		c.succeeds(t, fmt.Sprintf(ask, "lost", "LeaseList"))
+		c.succeeds(t, respondsTo("lost", "LeaseList"))
 		assert.Contains(t, c.follow(t, "Revoke a certificate", "TIME", c.succeeds(t, "date -u +%FT%TZ")), `user "admin"`)
-		c.succeeds(t, "helm rollback leasehold --wait --wait-for-jobs\n"+fmt.Sprintf(save, "new"))
-		c.eventually(t, fmt.Sprintf(ask, "lost", "must be logged in"))
-		c.succeeds(t, fmt.Sprintf(ask, "new", "LeaseList"))
+		c.succeeds(t, "helm rollback leasehold")
+		c.saveCredentials(t, "admin", "new")
+		c.eventually(t, respondsTo("lost", "must be logged in"))
+		c.succeeds(t, respondsTo("new", "LeaseList"))
 	})
 	assert.Equal(t, before, c.processes(t, pods))
+}
+
+// removedUser removes a user while others hold Leases, and brings it back with a rollback.
+func (c *chartTest) removedUser(t *testing.T) {
+	c.startAdminElectors(t).keepsLeases(t, func() {
+		c.succeeds(t, helmUpgrade+"--set users.guest={system:masters}")
+		c.saveCredentials(t, "guest", "removed")
+		c.succeeds(t, respondsTo("removed", "LeaseList"))
+		c.succeeds(t, helmUpgrade)
+		c.eventually(t, respondsTo("removed", "must be logged in"))
+
+		c.succeeds(t, "helm rollback leasehold")
+		c.saveCredentials(t, "guest", "returned")
+		c.succeeds(t, respondsTo("returned", "LeaseList"))
+		c.succeeds(t, respondsTo("removed", "must be logged in"))
+	})
 }

@@ -123,11 +123,11 @@ func readAggregatedGuide(t *testing.T) aggregatedGuide {
 	}
 }
 
-// chartSections has the headings of helm.md and helm-chart.md that TestChart follows, and the number of blocks of commands under each.
+// chartSections has the headings of helm.md that TestChart follows, and the number of blocks of commands under each.
 var chartSections = map[string]int{
 	"Install": 1, "Connect a client": 1, "From your workstation": 1, "Upgrade": 1, "Scale the cluster": 1, "Save a backup": 1,
 	"Schedule backups": 1, "Replace one volume": 1, "Recover from a lost quorum": 1, "Restore a backup": 1, "Apply rendered manifests": 1,
-	"Revoke a certificate": 1, "Set a priority": 1, "Repeat a restore": 1, "If Helm times out": 1,
+	"Revoke a certificate": 1, "Restart the nodes": 1, "Repeat a restore": 1, "If Helm times out": 1,
 }
 
 // readChartValues returns what a section of helm.md adds to values.yaml.
@@ -142,11 +142,7 @@ func readChartValues(t *testing.T, heading string) (values string) {
 
 func readChartSection(t *testing.T, heading string) []string {
 	require.Contains(t, chartSections, heading, "add the heading to chartSections")
-	name := "operations/helm.md"
-	if heading == "Apply rendered manifests" {
-		name = "reference/helm-chart.md"
-	}
-	blocks := readPage(t, name).section(heading).actions()
+	blocks := readPage(t, "operations/helm.md").section(heading).actions()
 	require.Len(t, blocks, chartSections[heading], "blocks in %q", heading)
 	return blocks
 }

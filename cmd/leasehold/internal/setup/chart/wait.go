@@ -1,0 +1,151 @@
+package chart
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/leasehold/leasehold/httpapi/controllers"
+)
+
+// templateAnnotation is the checksum of the proxies' Pod template.
+const templateAnnotation = "checksum/template"
+
+var errJobFailed = errors.New("the change has not taken effect")
+
+// waiter is the hook that runs after an installation, an upgrade or a rollback. Unlike Helm's --wait, it ignores the proxies of hosts that
+// are down.
+type waiter struct {
+	release
+	jobs           []string
+	nodes, proxies bool
+}
+
+func waitCommand() *cobra.Command {
+	var w waiter
+	command := &cobra.Command{
+		Use:   "wait",
+		Short: "Wait until a change of the release has taken effect",
+		Long: `Wait until the release's Jobs have succeeded, and its Pods are updated and
+ready. The command prints what it is waiting for, and fails if a Job does.`,
+		Example: `  # Wait for the nodes and the proxies
+  leasehold chart wait -n locks --name leasehold --nodes --proxies`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if w.api, err = inCluster(); err != nil {
+				return err
+			}
+			return w.run(cmd.Context(), &progress{to: cmd.OutOrStdout()})
+		},
+	}
+	w.addFlags(command)
+	command.Flags().StringArrayVar(&w.jobs, "job", nil, "name of a Job that must succeed")
+	command.Flags().BoolVar(&w.nodes, "nodes", false, "wait for the StatefulSet's Pods")
+	command.Flags().BoolVar(&w.proxies, "proxies", false, "wait for the proxies, except on hosts that are down")
+	return command
+}
+
+func (w *waiter) run(ctx context.Context, out *progress) error {
+	for ; ctx.Err() == nil; controllers.Pause(ctx, time.Second) {
+		err := w.pending(ctx)
+		if err == nil {
+			out.print("the change has taken effect")
+		}
+		if err == nil || errors.Is(err, errJobFailed) {
+			return err
+		}
+		out.print("waiting: " + err.Error())
+	}
+	return ctx.Err()
+}
+
+// pending returns the first thing that is not done.
+func (w *waiter) pending(ctx context.Context) error {
+	for _, name := range w.jobs {
+		if err := w.pendingJob(ctx, name); err != nil {
+			return err
+		}
+	}
+	if w.nodes {
+		if err := w.pendingNodes(ctx); err != nil {
+			return err
+		}
+	}
+	if w.proxies {
+		return w.pendingProxies(ctx)
+	}
+	return nil
+}
+
+func (w *waiter) pendingJob(ctx context.Context, name string) error {
+	var found job
+	switch err := w.api.do(ctx, http.MethodGet, w.jobPath(name), &found); {
+	case apierrors.IsNotFound(err):
+		return fmt.Errorf("%w, because the Job %s was deleted", errJobFailed, name)
+	case err != nil:
+		return err
+	case found.end().Type == "Complete":
+		return nil
+	case found.end().Type == "Failed":
+		return fmt.Errorf("%w, because the Job %s has failed; see `kubectl -n %s logs job/%[2]s --all-containers`", errJobFailed, name, w.namespace)
+	}
+	return fmt.Errorf("the Job %s has not succeeded yet", name)
+}
+
+func (w *waiter) pendingNodes(ctx context.Context) error {
+	set, err := w.statefulSet(ctx)
+	if err != nil || set.rolledOut() {
+		return err
+	}
+	if !set.observed() {
+		return errUnobserved
+	}
+	pods, err := w.nodePods(ctx, set)
+	if err != nil {
+		return err
+	}
+	return unfinished(set, pods)
+}
+
+func (w *waiter) pendingProxies(ctx context.Context) error {
+	var set workload
+	if err := w.api.do(ctx, http.MethodGet, "/apis/apps/v1/namespaces/"+w.namespace+"/daemonsets/"+w.name+"-proxy", &set); err != nil {
+		return err
+	}
+	if !set.observed() {
+		return errUnobserved
+	}
+	pods, err := w.pods(ctx, metav1.FormatLabelSelector(&set.Spec.Selector))
+	if err != nil {
+		return err
+	}
+	return unfinishedProxies(set, pods)
+}
+
+// unfinishedProxies returns nil if each host that is up has a proxy that is updated and ready. The Pods show which hosts are down, so that
+// the hook needs no permission outside its namespace.
+func unfinishedProxies(set workload, pods []pod) error {
+	if missing := set.Status.DesiredNumberScheduled - set.Status.CurrentNumberScheduled; missing > 0 {
+		return fmt.Errorf("%d proxies have not been created; see `kubectl describe daemonset %s`", missing, set.Metadata.Name)
+	}
+	var outdated error
+	for _, p := range pods {
+		updated := p.Annotations[templateAnnotation] == set.Spec.Template.Annotations[templateAnnotation]
+		// The node controller clears only Ready on a host that is down, and a Pod that was created there since has no other condition.
+		starting := p.condition(corev1.ContainersReady).Status == corev1.ConditionFalse && p.DeletionTimestamp == nil
+		switch {
+		case updated && starting:
+			return fmt.Errorf("the proxy %s", p.problem())
+		case !updated && p.ready():
+			outdated = fmt.Errorf("the proxy %s has not been replaced yet", p.Name)
+		}
+	}
+	return outdated
+}
