@@ -39,10 +39,10 @@ func (f *Fault) Unwrap() error { return f.Err }
 var commandLineOnly = []string{"check", "help"}
 
 // fileFlags name YAML files with settings, of which the first wins. No such file may name another.
-var fileFlags = []string{"config", "pod-config"}
+var fileFlags = []string{"pod-config", "config"}
 
-// Fill sets every flag that the command line does not set from the environment, and else from the YAML files that --config and
-// --pod-config name. Empty variables and empty keys count as unset. The error joins all faults of both.
+// Fill sets every flag that the command line does not set from the environment, and else from the YAML files that --pod-config and
+// --config name. Empty variables and empty keys count as unset. The error joins all faults of both.
 func Fill(flags *pflag.FlagSet, lookup func(name string) (string, bool)) error {
 	var faults []error
 	flags.VisitAll(func(flag *pflag.Flag) {

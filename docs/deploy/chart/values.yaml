@@ -148,7 +148,7 @@ tolerations: []
 # An existing class with a higher priority than any application's, so that the scheduler preempts no node or proxy. With
 # system-cluster-critical, the kubelet does not evict them under pressure either. On GKE, that class needs a ResourceQuota.
 priorityClassName: ""
-# Without priorityClassName, create such a class. That needs a cluster-wide permission.
+# Without priorityClassName, create such classes, with which only the proxies preempt applications. That needs a cluster-wide permission.
 createPriorityClass: true
 # If the cluster assigns user and group IDs, set the three numbers to null.
 podSecurityContext:

@@ -20,7 +20,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// apiServer stands in for kube-apiserver: it has Secrets, Services, Jobs, the StatefulSet and its Pods, and reviews that allow the user
+// apiServer stands in for kube-apiserver: it has Secrets, ConfigMaps, Services, Jobs, the StatefulSet and its Pods, and reviews that allow the user
 // scheduler everything. A token is the name of a ServiceAccount, which has only the rights that the chart gives it.
 type apiServer struct {
 	authority []byte
@@ -28,6 +28,7 @@ type apiServer struct {
 	secrets   map[string]corev1.Secret       // by NAMESPACE/NAME
 	rules     map[string][]rbacv1.PolicyRule // by NAMESPACE/ACCOUNT
 	set       appsv1.StatefulSet
+	configMap corev1.ConfigMap // of the nodes
 	pods      corev1.PodList
 	jobs      map[string]batchv1.JobConditionType // how each has ended
 }
@@ -61,6 +62,7 @@ func newAPIServer(t *testing.T, hub *host) *apiServer {
 	})
 	handle("GET /api/v1/namespaces/{namespace}/pods/{name}", "get", "pods", encode(corev1.Pod{}))
 	handle("GET /api/v1/namespaces/{namespace}/services/{name}", "get", "services", encode(corev1.Service{Spec: corev1.ServiceSpec{ClusterIP: podAddress(0)}}))
+	handle("GET /api/v1/namespaces/{namespace}/configmaps/{name}", "get", "configmaps", encode(&a.configMap))
 	handle("GET /apis/batch/v1/namespaces/{namespace}/jobs/{name}", "get", "jobs", a.job)
 	handle("DELETE /apis/batch/v1/namespaces/{namespace}/jobs/{name}", "delete", "jobs", a.job)
 	handle("GET "+secrets+"/{name}", "get", "secrets", a.read)
@@ -87,6 +89,11 @@ func (a *apiServer) grant(t *testing.T, all objects) {
 	a.rules = map[string][]rbacv1.PolicyRule{}
 	for _, binding := range append(ofKind[rbacv1.RoleBinding](t, all, "RoleBinding"), ofKind[rbacv1.RoleBinding](t, all, "ClusterRoleBinding")...) {
 		a.rules[binding.Namespace+"/"+binding.Subjects[0].Name] = roles[binding.Namespace+"/"+binding.RoleRef.Name]
+	}
+	for _, configMap := range ofKind[corev1.ConfigMap](t, all, "ConfigMap") {
+		if configMap.Name == name {
+			a.configMap = configMap
+		}
 	}
 	for _, secret := range ofKind[corev1.Secret](t, all, "Secret") {
 		if key := secret.Namespace + "/" + secret.Name; a.secrets[key].Name == "" {

@@ -121,6 +121,15 @@ func TestPodsRestartForFlagsAndNotForUsers(t *testing.T) {
 	assert.Equal(t, pod(), pod("users: {ann: []}", "bootstrap: false", "revoked: null"))
 }
 
+func TestTheNodesShareTheValueConfigOnlyWhileAPodLacksItsOwn(t *testing.T) {
+	for pod, shared := range map[string]bool{"": false, "metadata: {annotations: {leasehold/config: '{}'}}": false, "metadata: {name: a}": true} {
+		all, err := renderIn(t, existing{"Pod/" + name + "-1": pod})
+		require.NoError(t, err)
+		nodes := slices.DeleteFunc(ofKind[corev1.ConfigMap](t, all, "ConfigMap"), func(one corev1.ConfigMap) bool { return one.Name != name })
+		assert.Equal(t, shared, strings.Contains(nodes[0].Data[name+"-1.yaml"], "\nshutdown-delay: 5s"), pod)
+	}
+}
+
 func TestScalingRestartsNoPod(t *testing.T) {
 	for _, kind := range []string{"StatefulSet", "DaemonSet"} {
 		usual := podsOf(t, render(t), kind)
@@ -167,8 +176,11 @@ func TestEveryPodHasThePriorityClass(t *testing.T) {
 		assert.Equal(t, []string{want}, classes(render(t, values)))
 		assert.Empty(t, ofKind[schedulingv1.PriorityClass](t, render(t, values), "PriorityClass"))
 	}
-	own := only[schedulingv1.PriorityClass](t, render(t), "PriorityClass").Name
-	assert.Equal(t, []string{own}, classes(render(t, "quorumCheck: false")))
+	own := ofKind[schedulingv1.PriorityClass](t, render(t), "PriorityClass")
+	require.Len(t, own, 2)
+	assert.Equal(t, []string{own[0].Name, own[1].Name}, classes(render(t, "quorumCheck: false")))
+	assert.Equal(t, own[0].Name, podsOf(t, render(t), "StatefulSet")[0].Spec.PriorityClassName)
+	assert.Equal(t, corev1.PreemptNever, *own[0].PreemptionPolicy, "a node must not preempt an outdated one")
 	assert.Equal(t, []string{""}, classes(hooks(render(t), preUpgrade)), "the class may not exist yet")
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	batchv1 "k8s.io/api/batch/v1"
 )
 
 func fingerprint(t *testing.T, secret files) string {
@@ -80,7 +81,11 @@ func TestARemovedUserOrGroupLosesAccess(t *testing.T) {
 
 			c.apply(t, values)
 			responds(http.StatusUnauthorized, eve)
+			earlier := only[batchv1.CronJob](t, c.objects, "CronJob").Spec.JobTemplate.Spec
 			c.apply(t, values, users)
+			c.run(t, earlier) // as the Job of a failed upgrade
+			c.nodes[0].mount(t)
+			assert.Equal(t, c.api.configMap.Annotations["leasehold/users"], c.api.secrets[namespace+"/"+name+"-revoked"].Annotations["leasehold/users"])
 			responds(http.StatusOK, c.user(t, "eve"))
 			responds(http.StatusUnauthorized, eve)
 		})

@@ -31,7 +31,7 @@ func TestAStuckRolloutKeepsTheOtherPods(t *testing.T) {
 
 			c.shell(t, upgrade+"--no-hooks --set resources.requests.memory=512Gi")
 			c.awaitRollout(t, "leasehold-2 cannot be scheduled")
-			c.shell(t, "! "+upgrade+"--no-hooks --wait --timeout 3s --set resources.requests.memory=512Gi")
+			assert.Contains(t, c.shell(t, "! "+upgrade+"--no-hooks --wait --timeout 5s --set resources.requests.memory=512Gi"), "leasehold-rollout not ready")
 
 			c.stopContainer("leasehold-1")
 			c.awaitRollout(t, "leasehold-1 is not ready; leasehold-0 is not ready")

@@ -12,10 +12,10 @@ priorityClassName: {{ quote . }}
 {{- end }}
 {{- end }}
 
-{{/* The name of the class that the chart creates, if it does. */}}
+{{/* The name of a class that the chart creates, if it does. OfProxies in the context selects that of the proxies. */}}
 {{- define "leasehold.ownPriorityClass" -}}
 {{- if and .Values.createPriorityClass (not .Values.priorityClassName) -}}
-leasehold.{{ .Release.Namespace }}.{{ include "leasehold.name" . }}
+leasehold.{{ .Release.Namespace }}.{{ include "leasehold.name" . }}{{ if .OfProxies }}.proxy{{ end }}
 {{- end -}}
 {{- end }}
 

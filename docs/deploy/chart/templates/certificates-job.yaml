@@ -21,11 +21,8 @@ template:
       {{- range include "leasehold.revoked" . | fromJsonArray }}
       - {{ quote . }}
       {{- end }}
-      - --user-prefix={{ $name }}-user-
+      - --name={{ $name }}
       - --reissue={{ not $issues }}
-      {{- range $user, $groups := omit (include "leasehold.users" . | fromJson) "leasehold-chart" "leasehold-proxy" }}
-      - {{ printf "--user=%s=%s" $user (join "," $groups) | quote }}
-      {{- end }}
       {{- range include "leasehold.leftOverUsers" . | fromJsonArray }}
       - {{ print "--left-over=" . | quote }}
       {{- end }}
@@ -75,7 +72,7 @@ template:
 
 {{/* A Job cannot be changed, so each has a new name. */}}
 {{- define "leasehold.pkiJobSuffix" -}}
--pki-{{ print .Release.Revision (include "leasehold.pkiJob" .) | sha256sum | trunc 8 }}
+-pki-{{ print .Release.Revision (include "leasehold.users" .) (include "leasehold.pkiJob" .) | sha256sum | trunc 8 }}
 {{- end }}
 
 {{- $name := include "leasehold.name" . }}
@@ -90,6 +87,10 @@ kind: Role
 rules:
 # RBAC cannot limit a create to names.
 - {apiGroups: [""], resources: [secrets], verbs: [create]}
+- {apiGroups: [""], resources: [configmaps], verbs: [get], resourceNames: [{{ $name }}]}
+{{- range include "leasehold.leftOverUsers" . | fromJsonArray }}
+- {apiGroups: [""], resources: [secrets], verbs: [get], resourceNames: [{{ $name }}-user-{{ . }}]}
+{{- end }}
 - {apiGroups: [""], resources: [services], verbs: [get], resourceNames: [{{ $name }}-proxy]}
 {{- if eq .Values.certificates.source "job" }}
 - {apiGroups: [""], resources: [secrets], verbs: [get], resourceNames: [{{ $name }}-ca, {{ $name }}-peer-ca]}

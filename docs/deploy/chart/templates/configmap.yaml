@@ -46,10 +46,23 @@ cluster.kubeconfig: |
 apiVersion: v1
 kind: ConfigMap
 {{ include "leasehold.metadata" (list . "") }}
+  annotations:
+    {{- /* The certificates Job revokes those who leave. */}}
+    leasehold/users: {{ omit (include "leasehold.users" . | fromJson) "leasehold-chart" "leasehold-proxy" | toJson | quote }}
+{{- /* A Pod from before this annotation finds the value config only in its file. */}}
+{{- $shared := false }}
+{{- range until (int .Values.replicas) }}
+{{- with lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) }}
+{{- $shared = or $shared (not (dig "metadata" "annotations" "leasehold/config" "" .)) }}
+{{- end }}
+{{- end }}
 data:
   {{- /* All pods have the same arguments, so a file for each tells whether it forms the cluster or joins it. */}}
   {{- range until (int .Values.replicas) }}
   {{ $name }}-{{ . }}.yaml: | {{- include "leasehold.nodeFile" (list $ .) | nindent 4 }}
+    {{- if and $shared $config }}
+    {{- toYaml $config | nindent 4 }}
+    {{- end }}
   {{- end }}
   {{- if .Values.restore.enabled }}
   restoring: The hook lets the nodes start only after the restore has succeeded.

@@ -6,7 +6,7 @@
 {{- range $key, $default := dict "nodeSelector" (dict "kubernetes.io/os" "linux") "tolerations" (list (dict "operator" "Exists")) "resources" dict }}
 {{- $_ := set $values $key (dig $key $default $.Values.proxy) }}
 {{- end }}
-{{- $proxy := dict "Values" $values "Chart" .Chart "Release" .Release -}}
+{{- $proxy := dict "Values" $values "Chart" .Chart "Release" .Release "OfProxies" true -}}
 metadata:
   labels: {{- merge (dict) $selector (include "leasehold.optOuts" .Values.podLabels | fromJson) | toYaml | nindent 4 }}
   annotations: {{ include "leasehold.optOuts" .Values.podAnnotations }}
@@ -63,8 +63,8 @@ kind: DaemonSet
 spec:
   selector:
     matchLabels: {{- include "leasehold.proxySelector" . | nindent 6 }}
-  # A host's new proxy is ready before its old one stops.
+  # A host's new proxy is ready before its old one stops. A host that cannot start it must leave room for the others to go on.
   updateStrategy:
-    rollingUpdate: {maxSurge: 25%, maxUnavailable: 0}
+    rollingUpdate: {maxSurge: 50%, maxUnavailable: 0}
   template: {{- toYaml $template | nindent 4 }}
 {{- end }}

@@ -55,5 +55,5 @@ kind: Job
   annotations:
     helm.sh/hook: post-install,post-upgrade,post-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
+    helm.sh/hook-output-log-policy: hook-failed,hook-succeeded
 spec: {{- $job | nindent 2 }}

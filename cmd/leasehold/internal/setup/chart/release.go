@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
@@ -144,8 +145,9 @@ func (p pod) problem() string {
 		return p.Name + " is terminating"
 	case scheduled.Status == corev1.ConditionFalse:
 		return fmt.Sprintf("%s cannot be scheduled: %s", p.Name, scheduled.Message)
-	case container.State.Running == nil && exited != nil:
-		return fmt.Sprintf("%s has exited: %s", p.Name, cmp.Or(exited.Message, exited.Reason))
+	case exited != nil && !p.started():
+		log := strings.Split(strings.TrimSpace(exited.Message), "\n")
+		return fmt.Sprintf("%s has exited (%s): %s", p.Name, exited.Reason, log[len(log)-1])
 	case container.State.Waiting != nil:
 		return fmt.Sprintf("%s has not started: %s", p.Name, cmp.Or(container.State.Waiting.Message, container.State.Waiting.Reason))
 	}

@@ -26,20 +26,18 @@ type replacement struct {
 // template may be one that cannot start. For example, leasehold-2 is updated and pending, and the container of leasehold-1 restarts. No
 // Pod is ready then, but the two outdated ones must stay, because they will regain the quorum.
 func nextReplacement(set workload, pods []pod, now time.Time) (next replacement, ok bool) {
-	if len(pods) != set.Spec.Replicas {
-		return next, false
-	}
+	complete := len(pods) == set.Spec.Replicas
 	outdated := slices.DeleteFunc(slices.Clone(pods), func(p pod) bool { return p.updatedIn(set) || p.DeletionTimestamp != nil })
-	templateStarts := !slices.ContainsFunc(pods, func(p pod) bool { return p.DeletionTimestamp != nil || p.updatedIn(set) && !p.started() })
+	templateStarts := complete && !slices.ContainsFunc(pods, func(p pod) bool { return p.DeletionTimestamp != nil || p.updatedIn(set) && !p.started() })
 
 	// The budget would keep these Pods for as long as too few are ready, which can be until they are replaced.
 	for _, p := range outdated {
-		if !p.ready() && (p.neverServed(now) || p.keepsCrashing(now) && templateStarts || len(pods) == 1) {
+		if !p.ready() && (p.neverServed(now) || p.keepsCrashing(now) && templateStarts || complete && len(pods) == 1) {
 			return replacement{pod: p}, true
 		}
 	}
 	for _, p := range outdated {
-		if !slices.ContainsFunc(pods, func(other pod) bool { return other.Name != p.Name && !other.ready() }) {
+		if complete && !slices.ContainsFunc(pods, func(other pod) bool { return other.Name != p.Name && !other.ready() }) {
 			return replacement{pod: p, evict: true}, true
 		}
 	}

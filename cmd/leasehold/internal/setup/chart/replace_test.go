@@ -83,6 +83,8 @@ func TestTheRolloutStopsNoPodThatTheQuorumMayNeed(t *testing.T) {
 		"fix of growth":                         {"rrrxx", "delete 4"},
 		"fix of an installation":                {"xxx", "delete 2"},
 		"its old Pods repel the new one":        {"wPP", "delete 0"},
+		"its old Pods use up the quota":         {"ww-", "delete 1"},
+		"two of three are missing":              {"q--", ""},
 		"fix after all have begun to crash":     {"ccc", "delete 2"},
 		"which waits until the new Pod starts":  {"ccP", ""},
 		"or the old one is gone":                {"cct", ""},

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -19,17 +20,17 @@ import (
 
 func revokeCommand() *cobra.Command {
 	var users chartUsers
-	var current []string
+	var reissue bool
 	command := &cobra.Command{
 		Use:   "revoke NAMESPACE SECRET [LINE...]",
 		Short: "Add lines to the revocation list in a Secret",
 		Long: `Add lines to the revocation list in a Secret, which is created if necessary.
 Lines are never removed, so "helm rollback" does not undo a revocation.
 
-With --user-prefix, the command also revokes the certificates of each user who
-was removed, or has left a group, since its last run.`,
+The command also revokes the certificates of each user who was removed, or has
+left a group, since its last run.`,
 		Example: `  # Revoke all certificates of a user
-  leasehold chart revoke leasehold leasehold-revoked "user app"`,
+  leasehold chart revoke locks leasehold-revoked "user app" --name leasehold`,
 		Args: cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			added, err := parseLines(args[2:])
@@ -40,23 +41,22 @@ was removed, or has left a group, since its last run.`,
 			if err != nil {
 				return err
 			}
-			users.store, users.groups = &secretStore{api, args[0]}, map[string][]string{}
-			for _, text := range current {
-				who := parseUser(text)
-				users.groups[who.User] = who.Groups
+			users.store = &secretStore{api, args[0]}
+			if err := users.load(cmd.Context()); err != nil {
+				return err
 			}
-			list, err := extendList(cmd.Context(), args[1], added.Entries(), users, cmd.OutOrStdout())
-			if err != nil || !users.reissue {
+			list, err := extendList(cmd.Context(), args[1], added.Entries(), &users, cmd.OutOrStdout())
+			if err != nil || !reissue {
 				return err
 			}
 			return users.clearRevoked(cmd.Context(), list, cmd.OutOrStdout())
 		},
 	}
 	flags := command.Flags()
-	flags.StringVar(&users.prefix, "user-prefix", "", "what precedes a user's name in the name of that user's Secret")
-	flags.StringArrayVar(&current, "user", nil, "current user, as USER or USER=GROUP,GROUP")
+	flags.StringVar(&users.name, "name", "", "name of the nodes' ConfigMap, which lists the current users")
+	markRequired(command, "name")
 	flags.StringArrayVar(&users.leftOver, "left-over", nil, "removed user whose Secret still exists")
-	flags.BoolVar(&users.reissue, "reissue", false, "empty the Secret of a current user whose certificate is revoked, so that cert-manager issues a new one")
+	flags.BoolVar(&reissue, "reissue", false, "empty the Secret of a current user whose certificate is revoked, so that cert-manager issues a new one")
 	return command
 }
 
@@ -69,7 +69,7 @@ func parseLines(lines []string) (*revocation.List, error) {
 }
 
 // extendList prints and returns the resulting list. Of two concurrent runs, one fails with a conflict.
-func extendList(ctx context.Context, name string, added []revocation.Entry, users chartUsers, out io.Writer) (*revocation.List, error) {
+func extendList(ctx context.Context, name string, added []revocation.Entry, users *chartUsers, out io.Writer) (*revocation.List, error) {
 	secret, err := users.store.read(ctx, name)
 	if err != nil {
 		return nil, err
@@ -83,19 +83,16 @@ func extendList(ctx context.Context, name string, added []revocation.Entry, user
 	if err != nil {
 		return nil, fmt.Errorf("%s in secret %q: %w", revocation.SecretKey, name, err)
 	}
-	if users.prefix != "" {
-		withdrawn, err := users.recordIn(ctx, secret)
-		if err != nil {
-			return nil, err
-		}
-		added = append(added, withdrawn...)
+	ofUsers, err := users.recordIn(ctx, secret, current)
+	if err != nil {
+		return nil, err
 	}
 
 	next := []byte(revocation.Header)
 	for _, entry := range current.Entries() {
 		next = fmt.Appendln(next, entry)
 	}
-	for _, entry := range added {
+	for _, entry := range slices.Concat(added, ofUsers) {
 		if !current.Covers(entry) {
 			next = fmt.Appendln(next, entry)
 		}

@@ -104,8 +104,9 @@ func (f *secretsFlags) families() (clients, peers family, err error) {
 	}
 	clients = family{authority: f.prefix + "-ca", leaves: []leaf{{f.prefix + "-server", server, true}}, names: f.names}
 	for _, text := range f.users {
-		who := parseUser(text)
-		if err := clients.add(leaf{f.prefix + "-user-" + who.User, who.Template(), false}); err != nil {
+		user, groups, _ := strings.Cut(text, "=")
+		who := ca.Person{User: user, Groups: strings.FieldsFunc(groups, func(r rune) bool { return r == ',' })}
+		if err := clients.add(leaf{f.prefix + "-user-" + user, who.Template(), false}); err != nil {
 			return clients, peers, fmt.Errorf("--user: %q: %w", text, err)
 		}
 	}
@@ -116,12 +117,6 @@ func (f *secretsFlags) families() (clients, peers family, err error) {
 		}
 	}
 	return clients, peers, nil
-}
-
-// parseUser reads USER or USER=GROUP,GROUP.
-func parseUser(text string) ca.Person {
-	user, groups, _ := strings.Cut(text, "=")
-	return ca.Person{User: user, Groups: strings.FieldsFunc(groups, func(r rune) bool { return r == ',' })}
 }
 
 // family names the Secret of an authority, and those of the certificates that it signs.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"slices"
 	"time"
 
@@ -17,82 +18,85 @@ import (
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
 
-// usersAnnotation is on the Secret of the revocation list, so that one write changes both. It holds a userRecord in JSON.
+// usersAnnotation holds a groupsByUser in JSON. On the nodes' ConfigMap, it has the current users. On the Secret of the revocation list, it
+// has those whose certificates may not be revoked, so that one write changes both the list and that record.
 const usersAnnotation = "leasehold/users"
 
-// userRecord has the groups that each user's unrevoked certificates may have. They are nil for a user who was removed.
-type userRecord map[string][]string
+type groupsByUser map[string][]string
+
+func usersIn(object metav1.ObjectMeta) (users groupsByUser, err error) {
+	if err := json.Unmarshal([]byte(object.Annotations[usersAnnotation]), &users); err != nil {
+		return nil, fmt.Errorf("annotation %s of %q: %w", usersAnnotation, object.Name, err)
+	}
+	return users, nil
+}
 
 // chartUsers are the users of the release.
 type chartUsers struct {
 	store    *secretStore
-	prefix   string              // of the names of their Secrets
-	groups   map[string][]string // by user
-	leftOver []string            // removed users whom the record may lack
-	reissue  bool                // cert-manager issues the certificates
+	name     string // of the nodes' ConfigMap, and the prefix of the Secrets' names
+	current  groupsByUser
+	leftOver []string // removed users whom the record may lack
 }
 
-// recordIn updates the record in the Secret of the revocation list. It returns the entries that must be written with it.
-func (u chartUsers) recordIn(ctx context.Context, list *corev1.Secret) ([]revocation.Entry, error) {
-	record := userRecord{}
-	if text, ok := list.Annotations[usersAnnotation]; ok {
-		if err := json.Unmarshal([]byte(text), &record); err != nil {
-			return nil, fmt.Errorf("annotation %s of secret %q: %w", usersAnnotation, list.Name, err)
+// load reads the current users. They are no arguments, because the Job of a failed upgrade can still run after that of a later one.
+func (u *chartUsers) load(ctx context.Context) (err error) {
+	var nodes corev1.ConfigMap
+	if err := u.store.api.do(ctx, http.MethodGet, u.store.path("configmaps/"+u.name), &nodes); err != nil {
+		return err
+	}
+	u.current, err = usersIn(nodes.ObjectMeta)
+	return err
+}
+
+// recordIn updates the record in the Secret of a revocation list. It returns the entries that must be written with it.
+func (u *chartUsers) recordIn(ctx context.Context, secret *corev1.Secret, list *revocation.List) (entries []revocation.Entry, err error) {
+	had := groupsByUser{}
+	if metav1.HasAnnotation(secret.ObjectMeta, usersAnnotation) {
+		if had, err = usersIn(secret.ObjectMeta); err != nil {
+			return nil, err
 		}
 	}
-	for user := range u.groups {
+	// A certificate may have been issued without the record.
+	for _, user := range slices.AppendSeq(slices.Clone(u.leftOver), maps.Keys(u.current)) {
 		_, cert, err := u.certificate(ctx, user)
 		if err != nil {
 			return nil, err
 		}
-		if cert != nil { // it may be from before the record
-			record[user] = append(record[user], cert.Subject.Organization...)
+		if cert != nil && !list.Covers(revocation.Entry{Kind: revocation.User, Name: user, Before: cert.NotBefore.Add(1)}) {
+			had[user] = append(had[user], cert.Subject.Organization...)
 		}
 	}
-	next, withdrawn := record.update(u.groups, u.leftOver)
-	text, err := json.Marshal(next)
+	record, err := json.Marshal(u.current)
 	if err != nil {
 		return nil, err
 	}
-	metav1.SetMetaDataAnnotation(&list.ObjectMeta, usersAnnotation, string(text))
+	metav1.SetMetaDataAnnotation(&secret.ObjectMeta, usersAnnotation, string(record))
 
 	// Certificates have whole seconds. The limit must follow all that exist, and precede all that are issued after this function returns.
 	limit := time.Now().Truncate(time.Second).Add(time.Second)
-	var entries []revocation.Entry
-	for _, user := range withdrawn {
+	for _, user := range withdrawn(had, u.current) {
 		entries = append(entries, revocation.Entry{Kind: revocation.User, Name: user, Before: limit})
 		controllers.Pause(ctx, time.Until(limit))
 	}
 	return entries, ctx.Err()
 }
 
-// update returns the record for the current users, and the users whose certificates grant more than they may now have.
-func (r userRecord) update(current map[string][]string, leftOver []string) (next userRecord, withdrawn []string) {
-	next = userRecord{}
-	for _, user := range leftOver {
-		if _, recorded := r[user]; !recorded {
-			next[user], withdrawn = nil, append(withdrawn, user)
+// withdrawn returns the users who were removed, or have left a group.
+func withdrawn(had, current groupsByUser) (users []string) {
+	for _, user := range slices.Sorted(maps.Keys(had)) {
+		groups, stays := current[user]
+		if !stays || slices.ContainsFunc(had[user], func(group string) bool { return !slices.Contains(groups, group) }) {
+			users = append(users, user)
 		}
 	}
-	for user, had := range r {
-		has, stays := current[user]
-		leftGroup := slices.ContainsFunc(had, func(group string) bool { return !slices.Contains(has, group) })
-		if leftGroup || !stays && had != nil {
-			withdrawn = append(withdrawn, user)
-		}
-		next[user] = nil
-	}
-	for user, groups := range current {
-		next[user] = append([]string{}, groups...)
-	}
-	slices.Sort(withdrawn)
-	return next, withdrawn
+	return users
 }
 
 // clearRevoked empties the Secrets whose certificates are revoked, unless a new one would be too. cert-manager knows nothing of the list,
 // but fills an empty Secret.
-func (u chartUsers) clearRevoked(ctx context.Context, list *revocation.List, out io.Writer) error {
-	for _, user := range slices.Sorted(maps.Keys(u.groups)) {
+func (u *chartUsers) clearRevoked(ctx context.Context, list *revocation.List, out io.Writer) error {
+	for _, user := range slices.Sorted(maps.Keys(u.current)) {
 		secret, cert, err := u.certificate(ctx, user)
 		if err != nil {
 			return err
@@ -114,8 +118,8 @@ func (u chartUsers) clearRevoked(ctx context.Context, list *revocation.List, out
 }
 
 // certificate returns a user's Secret, and its certificate or nil.
-func (u chartUsers) certificate(ctx context.Context, user string) (*corev1.Secret, *x509.Certificate, error) {
-	secret, err := u.store.read(ctx, u.prefix+user)
+func (u *chartUsers) certificate(ctx context.Context, user string) (*corev1.Secret, *x509.Certificate, error) {
+	secret, err := u.store.read(ctx, u.name+"-user-"+user)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -1,10 +1,12 @@
 package chart
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +20,13 @@ import (
 // templateAnnotation is the checksum of the proxies' Pod template.
 const templateAnnotation = "checksum/template"
 
+const (
+	// reportAfter keeps the steps of a normal rollout out of the log, which Helm prints as one line.
+	reportAfter = 10 * time.Second
+	// proxyStartsWithin is more than a host that works needs to start a proxy, once the nodes are ready.
+	proxyStartsWithin = time.Minute
+)
+
 var errJobFailed = errors.New("the change has not taken effect")
 
 // waiter is the hook that runs after an installation, an upgrade or a rollback. Unlike Helm's --wait, it ignores the proxies of hosts that
@@ -26,6 +35,8 @@ type waiter struct {
 	release
 	jobs           []string
 	nodes, proxies bool
+	out            progress
+	nodesReadyAt   time.Time // when the hook began to wait for the proxies; zero before that
 }
 
 func waitCommand() *cobra.Command {
@@ -42,7 +53,8 @@ ready. The command prints what it is waiting for, and fails if a Job does.`,
 			if w.api, err = inCluster(); err != nil {
 				return err
 			}
-			return w.run(cmd.Context(), &progress{to: cmd.OutOrStdout()})
+			w.out.to = cmd.OutOrStdout()
+			return w.run(cmd.Context())
 		},
 	}
 	w.addFlags(command)
@@ -52,16 +64,21 @@ ready. The command prints what it is waiting for, and fails if a Job does.`,
 	return command
 }
 
-func (w *waiter) run(ctx context.Context, out *progress) error {
+func (w *waiter) run(ctx context.Context) error {
+	reason, since := "", time.Now()
 	for ; ctx.Err() == nil; controllers.Pause(ctx, time.Second) {
 		err := w.pending(ctx)
-		if err == nil {
-			out.print("the change has taken effect")
-		}
-		if err == nil || errors.Is(err, errJobFailed) {
+		switch {
+		case err == nil:
+			w.out.print("the change has taken effect")
+			return nil
+		case errors.Is(err, errJobFailed):
 			return err
+		case err.Error() != reason:
+			reason, since = err.Error(), time.Now()
+		case time.Since(since) >= reportAfter:
+			w.out.print("waiting: " + reason)
 		}
-		out.print("waiting: " + err.Error())
 	}
 	return ctx.Err()
 }
@@ -126,26 +143,42 @@ func (w *waiter) pendingProxies(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return unfinishedProxies(set, pods)
+	w.nodesReadyAt = cmp.Or(w.nodesReadyAt, time.Now())
+	failing, err := unfinishedProxies(set, pods, w.nodesReadyAt, time.Now())
+	if err != nil {
+		return err
+	}
+	for _, p := range failing {
+		w.out.print(fmt.Sprintf("warning: check the host %s, because its proxy %s", p.Spec.NodeName, p.problem()))
+	}
+	return nil
 }
 
-// unfinishedProxies returns nil if each host that is up has a proxy that is updated and ready. The Pods show which hosts are down, so that
-// the hook needs no permission outside its namespace.
-func unfinishedProxies(set workload, pods []pod) error {
+// unfinishedProxies returns no error if each host that works has a proxy that is updated and ready. The Pods show which hosts do not
+// work, so that the hook needs no permission outside its namespace. failing has the proxies that do not start, although others have.
+func unfinishedProxies(set workload, pods []pod, nodesReadyAt, now time.Time) (failing []pod, err error) {
 	if missing := set.Status.DesiredNumberScheduled - set.Status.CurrentNumberScheduled; missing > 0 {
-		return fmt.Errorf("%d proxies have not been created; see `kubectl describe daemonset %s`", missing, set.Metadata.Name)
+		return nil, fmt.Errorf("%d proxies have not been created; see `kubectl describe daemonset %s`", missing, set.Metadata.Name)
 	}
-	var outdated error
+	updated := func(p pod) bool {
+		return p.Annotations[templateAnnotation] == set.Spec.Template.Annotations[templateAnnotation]
+	}
+	templateWorks := slices.ContainsFunc(pods, func(p pod) bool { return updated(p) && p.ready() })
 	for _, p := range pods {
-		updated := p.Annotations[templateAnnotation] == set.Spec.Template.Annotations[templateAnnotation]
-		// The node controller clears only Ready on a host that is down, and a Pod that was created there since has no other condition.
-		starting := p.condition(corev1.ContainersReady).Status == corev1.ConditionFalse && p.DeletionTimestamp == nil
+		overdue := min(now.Sub(p.CreationTimestamp.Time), now.Sub(nodesReadyAt)) > proxyStartsWithin
 		switch {
-		case updated && starting:
-			return fmt.Errorf("the proxy %s", p.problem())
-		case !updated && p.ready():
-			outdated = fmt.Errorf("the proxy %s has not been replaced yet", p.Name)
+		case !updated(p) || p.ready() || p.DeletionTimestamp != nil:
+		case p.Spec.NodeName != "" && overdue && templateWorks:
+			failing = append(failing, p)
+		// The node controller clears only Ready on a host that is down, and a Pod that was created there since has no other condition.
+		case p.Spec.NodeName == "" || p.condition(corev1.ContainersReady).Status == corev1.ConditionFalse:
+			return nil, fmt.Errorf("the proxy %s", p.problem())
 		}
 	}
-	return outdated
+	for _, p := range pods {
+		if !updated(p) && p.ready() && !slices.ContainsFunc(failing, func(next pod) bool { return next.Spec.NodeName == p.Spec.NodeName }) {
+			return nil, fmt.Errorf("the proxy %s has not been replaced yet", p.Name)
+		}
+	}
+	return failing, nil
 }

@@ -247,6 +247,8 @@ func (c *chartTest) formerRelease(t *testing.T) {
 			c.follow(t, "Upgrade")
 			c.succeeds(t, allUpdated)
 			assert.Contains(t, c.succeeds(t, revocationList), `user "gone"`)
+		})
+		c.keepsQuorum(t, c.startAdminElectors(t), func() { // these use the proxies
 			c.succeeds(t, "helm rollback leasehold --wait\n"+allUpdated)
 			c.awaitHealthy(t, 3)
 		})
