@@ -95,7 +95,7 @@ func (c *chartTest) drainDuringRollout(t *testing.T) {
 				c.eventually(t, "kubectl wait --for condition=PodScheduled=false pod/"+drained)
 				c.succeeds(t, fmt.Sprintf("kubectl uncordon host%d", worker))
 			})
-			c.succeeds(t, allUpdated)
+			c.eventually(t, allUpdated) // the drain may have had its turn only after the rollout
 		})
 	}
 }
