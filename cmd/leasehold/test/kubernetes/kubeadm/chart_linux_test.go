@@ -140,10 +140,11 @@ done`
 	})
 }
 
-// slowNetwork rejects the workers' new connections to kube-apiserver and to the nodes until the hook and a backup have begun.
+// slowNetwork rejects the workers' new connections to kube-apiserver and to the nodes until the hook and a backup have tried one.
 func (c *chartTest) slowNetwork(t *testing.T) {
+	const upgrade = helmUpgrade + `--set-json 'backups={"enabled": true, "volume": {"emptyDir": {}}}'`
 	c.awaitHealthy(t, 3)
-	c.succeeds(t, helmUpgrade+`--set-json 'backups={"enabled": true, "volume": {"emptyDir": {}}}'`)
+	c.succeeds(t, upgrade)
 	rule := func(change string) {
 		for _, worker := range workers {
 			c.on(t, worker, "for port in 6443 7443; do iptables -w -t filter "+change+" FORWARD -s 10.244.0.0/16 -p tcp --syn --dport $port -j REJECT; done")
@@ -151,10 +152,13 @@ func (c *chartTest) slowNetwork(t *testing.T) {
 	}
 	rule("-I")
 	c.succeeds(t, "kubectl delete job slow --ignore-not-found; kubectl create job slow --from=cronjob/leasehold-backup")
-	c.during(t, helmUpgrade, func() {
+	c.during(t, upgrade, func() {
 		defer rule("-D")
-		for _, component := range []string{"backup", "check"} {
-			c.eventually(t, "kubectl wait pods --for condition=Ready --timeout 5s -l app.kubernetes.io/component="+component)
+		for component, port := range map[string]string{"backup": "7443", "check": "6443"} {
+			pods := "-l app.kubernetes.io/component=" + component
+			c.eventually(t, "kubectl wait pods --for condition=Ready --timeout 5s "+pods)
+			worker := c.workerOf(t, c.succeeds(t, "kubectl get pods -o name --field-selector status.phase=Running "+pods))
+			c.await(t, worker, `iptables -w -vnxL FORWARD | awk '/REJECT.*dpt:`+port+`/ && $1 > 0' | grep .`)
 		}
 	})
 	c.succeeds(t, "kubectl wait job/slow --for condition=Complete --timeout 1m")
