@@ -13,9 +13,9 @@
 {{- $prepared := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name) | dig "metadata" "annotations" "leasehold/restore" "" }}
 {{- if and $prepared (gt (int .Values.replicas) 1) (not (or $others (dig "status" "succeeded" 0 $job))) }}
 {{- if $job }}
-{{- fail (printf "the nodes would start without the backup, because the Job %[1]s-restore has not succeeded: wait for it, or restore again. If its log says that the volume is not empty, a node has used it; to start with that data, run `kubectl annotate pvc data-%[1]s-0 leasehold/restore-`, and repeat this command with --no-hooks" $name) }}
+{{- fail (printf "the nodes would start without the backup, because the Job %[1]s-restore has not succeeded: wait for it, or restore again. If its log says that the volume is not empty, a node has used it; to start with that data, run `kubectl annotate pvc data-%[1]s-0 leasehold/restore-`, and repeat this command with --no-hooks --wait" $name) }}
 {{- end }}
-{{- fail (printf "the nodes might start without the backup, because the Job %[1]s-restore no longer exists: restore again. If it did succeed, run `kubectl annotate pvc data-%[1]s-0 leasehold/restore-`, and repeat this command with --no-hooks" $name) }}
+{{- fail (printf "the nodes might start without the backup, because the Job %[1]s-restore no longer exists: restore again. If it did succeed, run `kubectl annotate pvc data-%[1]s-0 leasehold/restore-`, and repeat this command with --no-hooks --wait" $name) }}
 {{- end }}
 {{- else if .Values.restore.enabled }}
 {{- if not .Values.restore.volume }}

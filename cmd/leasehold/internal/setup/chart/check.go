@@ -75,7 +75,7 @@ the Leasehold cluster.`,
 				err = c.run(cmd.Context(), cmd.OutOrStdout())
 			}
 			if err != nil && !errors.Is(err, errNotRestored) {
-				return fmt.Errorf("%w\nto make this change anyway, add --no-hooks to the helm command, or set quorumCheck=false", err)
+				return fmt.Errorf("%w\nto make this change anyway, add --no-hooks --wait to the helm command, or set quorumCheck=false", err)
 			}
 			return err
 		},

@@ -167,7 +167,7 @@ func (c *chartTest) restore(t *testing.T) {
 		install, start, _ := strings.Cut(readChartSection(t, "Restore a backup")[0], "&&\n")
 		c.succeeds(t, install+"\nkubectl delete job leasehold-restore")
 		c.succeeds(t, capture(t, c.fails(t, start), "If it did succeed, run `(.*)`, and repeat this command with --no-hooks"))
-		c.succeeds(t, strings.Replace(start, "values.yaml", "values.yaml --no-hooks", 1))
+		c.succeeds(t, strings.Replace(start, "values.yaml", "values.yaml --no-hooks --wait", 1))
 	}
 	afterDisaster := func() {
 		c.setValues(t, "bootstrap: false")
