@@ -140,28 +140,25 @@ done`
 	})
 }
 
-// slowNetwork rejects the workers' new connections to kube-apiserver and to the nodes until the hook and a backup have tried one.
+// slowNetwork rejects the first connections of the hook to kube-apiserver, and those of a backup to the nodes.
 func (c *chartTest) slowNetwork(t *testing.T) {
-	const upgrade = helmUpgrade + `--set-json 'backups={"enabled": true, "volume": {"emptyDir": {}}}'`
 	c.awaitHealthy(t, 3)
-	c.succeeds(t, upgrade)
-	rule := func(change string) {
-		for _, worker := range workers {
-			c.on(t, worker, "for port in 6443 7443; do iptables -w -t filter "+change+" FORWARD -s 10.244.0.0/16 -p tcp --syn --dport $port -j REJECT; done")
+	for _, job := range []struct{ component, port, script string }{
+		{"check", "6443", helmUpgrade + `--set-json 'backups={"enabled": true, "volume": {"emptyDir": {}}}'`},
+		{"backup", "7443", `kubectl create job slow --from=cronjob/leasehold-backup; kubectl wait job/slow --for condition=Complete --timeout 2m
+			[ -z "$(kubectl get job slow -o jsonpath={.status.failed})" ]; kubectl delete job slow`},
+	} {
+		rule := func(change string) {
+			for _, worker := range workers {
+				c.on(t, worker, "iptables -w "+change+" FORWARD -s 10.244.0.0/16 -p tcp --syn --dport "+job.port+" -j REJECT")
+			}
 		}
+		rule("-I")
+		c.during(t, job.script, func() {
+			defer rule("-D")
+			host := "kubectl get pods -o jsonpath={.items[0].spec.nodeName} --field-selector status.phase=Running -l app.kubernetes.io/component=" + job.component
+			c.eventually(t, host)
+			c.await(t, hostOf(c.succeeds(t, host)), `iptables -w -vnxL FORWARD | awk '/REJECT.*dpt:`+job.port+`/ && $1 > 0' | grep .`)
+		})
 	}
-	rule("-I")
-	c.succeeds(t, "kubectl delete job slow --ignore-not-found; kubectl create job slow --from=cronjob/leasehold-backup")
-	c.during(t, upgrade, func() {
-		defer rule("-D")
-		for component, port := range map[string]string{"backup": "7443", "check": "6443"} {
-			pods := "-l app.kubernetes.io/component=" + component
-			c.eventually(t, "kubectl wait pods --for condition=Ready --timeout 5s "+pods)
-			worker := c.workerOf(t, c.succeeds(t, "kubectl get pods -o name --field-selector status.phase=Running "+pods))
-			c.await(t, worker, `iptables -w -vnxL FORWARD | awk '/REJECT.*dpt:`+port+`/ && $1 > 0' | grep .`)
-		}
-	})
-	c.succeeds(t, "kubectl wait job/slow --for condition=Complete --timeout 1m")
-	assert.Empty(t, c.succeeds(t, "kubectl get job slow -o jsonpath={.status.failed}"))
-	c.succeeds(t, "kubectl delete job slow")
 }
