@@ -209,7 +209,7 @@ func (c *chartTest) rendered(t *testing.T) {
 		// A patch of the StatefulSet changes no checksum.
 		const patch = `mkdir -p patched && cp leasehold.yaml patched/ &&
   echo '{resources: [leasehold.yaml], patches: [{target: {kind: StatefulSet},
-    patch: "[{op: add, path: /spec/template/metadata/labels/patched, value: a}]"}]}' > patched/kustomization.yaml &&
+    patch: "- {op: add, path: /spec/template/metadata/labels/patched, value: a}"}]}' > patched/kustomization.yaml &&
   kubectl kustomize patched > leasehold.yaml && check=`
 		c.succeeds(t, strings.Replace(apply("replicas: 3"), "check=", patch, 1))
 		c.succeeds(t, allUpdated+"\nkubectl get pods -l patched=a -o name | wc -l | grep -x 3")
