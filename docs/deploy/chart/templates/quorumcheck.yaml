@@ -20,6 +20,16 @@ check.yaml: | {{- print $file "\n" (toYaml $flags) | nindent 2 }}
 {{- include "leasehold.files" . }}
 {{- end }}
 
+{{/* The Jobs that earlier changes have left, in JSON. Helm deletes none of a change that has failed. */}}
+{{- define "leasehold.abandonedJobs" -}}
+{{- $pattern := printf "^%s-(check|wait|pki)-[0-9a-f]{8}$" (include "leasehold.name" .) -}}
+{{- $found := list -}}
+{{- range (lookup "batch/v1" "Job" .Release.Namespace "").items -}}
+{{- if and (regexMatch $pattern .metadata.name) (not .metadata.ownerReferences) }}{{ $found = append $found .metadata.name }}{{ end -}}
+{{- end -}}
+{{- toJson $found -}}
+{{- end }}
+
 {{- define "leasehold.checkJob" -}}
 {{- $name := include "leasehold.name" . -}}
 {{ include "leasehold.hookJob" . }}
@@ -50,6 +60,9 @@ template:
       {{- /* Even a completed Job keeps its volume from being deleted. Helm prunes it, but tools without lookup may not. */}}
       {{- if or .Values.restore.enabled (not (lookup "batch/v1" "Job" .Release.Namespace (print $name "-restore"))) }}
       - --rerun={{ $name }}-restore
+      {{- end }}
+      {{- range include "leasehold.abandonedJobs" . | fromJsonArray }}
+      - --abandoned={{ . }}
       {{- end }}
       - --running-dir=/etc/leasehold-running
       - --node-config=/etc/leasehold/check.yaml
@@ -114,6 +127,9 @@ kind: Role
 rules:
 - {apiGroups: [""], resources: [pods], verbs: [get, list]}
 - {apiGroups: [batch], resources: [jobs], verbs: [get, delete], resourceNames: [{{ $name }}-restore, {{ $name }}{{ include "leasehold.pkiJobSuffix" . }}]}
+{{- with include "leasehold.abandonedJobs" . | fromJsonArray }}
+- {apiGroups: [batch], resources: [jobs], verbs: [delete], resourceNames: {{ toJson . }}}
+{{- end }}
 - {apiGroups: [apps], resources: [statefulsets], verbs: [get, patch], resourceNames: [{{ $name }}]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

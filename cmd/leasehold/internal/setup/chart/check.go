@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/leasehold/leasehold/cmd/internal/admin"
@@ -35,7 +36,7 @@ type check struct {
 	selector, domain, caDir string
 	runningDir, ownPod      string    // "" if unknown
 	created                 time.Time // of the own Pod
-	rerun                   []string
+	rerun, abandoned        []string
 	wait                    time.Duration
 }
 
@@ -96,6 +97,7 @@ the Leasehold cluster.`,
 	flags.StringVar(&c.runningDir, "running-dir", "", "directory where the nodes' current ConfigMap (before the change) is mounted")
 	flags.StringVar(&c.ownPod, "pod", "", "name of the Pod that runs this check; Jobs that were created together with it are not deleted")
 	flags.StringArrayVar(&c.rerun, "rerun", nil, "name of a Job to delete if the check passes, so that Helm creates and runs the Job again")
+	flags.StringArrayVar(&c.abandoned, "abandoned", nil, "name of a Job of an earlier change to delete if the check passes")
 	return command
 }
 
@@ -121,6 +123,12 @@ func (c *check) run(ctx context.Context, out io.Writer) error {
 	}
 	for _, job := range c.rerun {
 		if err := c.deleteJob(ctx, job, limit.Add(30*time.Second)); err != nil {
+			return err
+		}
+	}
+	for _, job := range c.abandoned { // not in the foreground, because its Pod may be on a host that is down
+		err := c.api.do(ctx, http.MethodDelete, c.jobPath(job), metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)})
+		if err != nil && !apierrors.IsNotFound(err) {
 			return err
 		}
 	}

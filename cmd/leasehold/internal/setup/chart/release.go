@@ -142,7 +142,9 @@ func (p pod) problem() string {
 	exited := cmp.Or(container.State.Terminated, container.LastTerminationState.Terminated)
 	switch {
 	case p.DeletionTimestamp != nil:
-		return p.Name + " is terminating"
+		return fmt.Sprintf("%s is terminating on %s", p.Name, p.Spec.NodeName)
+	case p.condition(corev1.ContainersReady).Status == corev1.ConditionTrue: // the node controller has cleared only Ready
+		return fmt.Sprintf("%s is not ready, and its host %s may be down", p.Name, p.Spec.NodeName)
 	case scheduled.Status == corev1.ConditionFalse:
 		return fmt.Sprintf("%s cannot be scheduled: %s", p.Name, scheduled.Message)
 	case exited != nil && !p.started():

@@ -68,6 +68,7 @@ func (c *chartTest) correctedInstall(t *testing.T) {
 	c.setValues(t, "config: null")
 	assert.Contains(t, c.follow(t, "If Helm times out"), "grants no permissions because there is no ClusterRole")
 	c.succeeds(t, allUpdated+"\nhelm test leasehold")
+	c.eventually(t, "[ $(kubectl get jobs -o name | wc -l) = 1 ]") // the failed changes have left none
 }
 
 // install sets only the image. The parts that follow rely on the defaults for the proxies and the priority.

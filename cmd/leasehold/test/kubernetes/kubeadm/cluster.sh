@@ -273,7 +273,7 @@ with_workers() {
   touch "$W/ready"; say ready
 }
 
-# Tops each worker up to 20 unused volumes, since a released one is not bound again. fsGroup works on local volumes, but not on a hostPath.
+# Tops each worker up to 30 unused volumes, since a released one is not bound again. fsGroup works on local volumes, but not on a hostPath.
 volumes() {
   local n i v
   { echo '---
@@ -281,7 +281,7 @@ volumes() {
  metadata: {name: local, annotations: {storageclass.kubernetes.io/is-default-class: "true"}}}'
     for n in 2 3 4; do
       i=$(on 1 kubectl get pv -l host=host$n -o json | jq '[.items[] | select(.spec.claimRef == null)] | length')
-      for ((; i < 20; i++)); do
+      for ((; i < 30; i++)); do
         v=host$n-$(openssl rand -hex 4); install -d -m 700 "$W/host$n/var/volumes/$v/lost+found" # as on a new ext4 disk
         echo "---
 {apiVersion: v1, kind: PersistentVolume, metadata: {name: $v, labels: {host: host$n}}, spec: {capacity: {storage: 100Gi},
