@@ -121,12 +121,24 @@ func TestPodsRestartForFlagsAndNotForUsers(t *testing.T) {
 	assert.Equal(t, pod(), pod("users: {ann: []}", "bootstrap: false", "revoked: null"))
 }
 
-func TestTheNodesShareTheValueConfigOnlyWhileAPodLacksItsOwn(t *testing.T) {
-	for pod, shared := range map[string]bool{"": false, "metadata: {annotations: {leasehold/config: '{}'}}": false, "metadata: {name: a}": true} {
-		all, err := renderIn(t, existing{"Pod/" + name + "-1": pod})
+func TestAPodWithoutItsOwnConfigKeepsItsSettings(t *testing.T) {
+	file := func(pod string) string {
+		all, err := renderIn(t, existing{
+			"Pod/" + name + "-1": pod, "ConfigMap": "data: {" + name + "-0.yaml: '{id: a, log-level: warn, token-auth-file: /removed}'}",
+		}, "config: {log-level: debug, audit-log-path: /added}")
 		require.NoError(t, err)
 		nodes := slices.DeleteFunc(ofKind[corev1.ConfigMap](t, all, "ConfigMap"), func(one corev1.ConfigMap) bool { return one.Name != name })
-		assert.Equal(t, shared, strings.Contains(nodes[0].Data[name+"-1.yaml"], "\nshutdown-delay: 5s"), pod)
+		return nodes[0].Data[name+"-1.yaml"]
+	}
+	assert.Equal(t, file(""), file("metadata: {annotations: {leasehold/config: '{}'}}"))
+	assert.Equal(t, file("")+"log-level: warn\n", file("metadata: {name: a}"))
+}
+
+func TestProxiesPreemptNoNodeThatHasALowerPriority(t *testing.T) {
+	for priority, class := range map[string]int{"0": 0, "1000000000": 1} {
+		all, err := renderIn(t, existing{"Pod/" + name + "-2": "spec: {priority: " + priority + "}"})
+		require.NoError(t, err)
+		assert.Equal(t, ofKind[schedulingv1.PriorityClass](t, all, "PriorityClass")[class].Name, podsOf(t, all, "DaemonSet")[0].Spec.PriorityClassName)
 	}
 }
 

@@ -116,7 +116,7 @@ func TestWithCertManagerARemovedUserIsRevokedAndCanReturn(t *testing.T) {
 	c := installWithCertManager(t)
 	const upgrade = "helm upgrade leasehold docs/deploy/chart --values ~/values.yaml "
 	former := c.api.secret(t, "leasehold-user-app")
-	c.shell(t, upgrade+"--set users.app=null,userNamespaces=null")
+	c.shell(t, upgrade+"--set users=null,userNamespaces=null")
 	c.pods["leasehold-0"].answers(t, c.request(t, former, "/lock"), http.StatusUnauthorized, "")
 
 	c.shell(t, upgrade)

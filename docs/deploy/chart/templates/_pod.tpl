@@ -19,6 +19,17 @@ leasehold.{{ .Release.Namespace }}.{{ include "leasehold.name" . }}{{ if .OfProx
 {{- end -}}
 {{- end }}
 
+{{/* What other templates need to know about the running Pods of the nodes, in JSON. */}}
+{{- define "leasehold.nodePods" -}}
+{{- $found := list -}}
+{{- range until 9 -}}
+{{- with lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" (include "leasehold.name" $) .) -}}
+{{- $found = append $found (dict "ownsConfig" (dig "metadata" "annotations" "leasehold/config" "" . | empty | not) "priority" (dig "spec" "priority" 0 .)) -}}
+{{- end -}}
+{{- end -}}
+{{- toJson $found -}}
+{{- end }}
+
 {{/* The part of a Job's spec that makes it a hook: it fails at once, unless a drain has stopped its Pod. */}}
 {{- define "leasehold.hookJob" -}}
 backoffLimit: 0

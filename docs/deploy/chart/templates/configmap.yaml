@@ -49,19 +49,21 @@ kind: ConfigMap
   annotations:
     {{- /* The certificates Job revokes those who leave. */}}
     leasehold/users: {{ omit (include "leasehold.users" . | fromJson) "leasehold-chart" "leasehold-proxy" | toJson | quote }}
-{{- /* A Pod from before this annotation finds the value config only in its file. */}}
-{{- $shared := false }}
-{{- range until (int .Values.replicas) }}
-{{- with lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) }}
-{{- $shared = or $shared (not (dig "metadata" "annotations" "leasehold/config" "" .)) }}
+{{- /* A Pod from before the annotation leasehold/config finds its settings only in its file. Other Pods override all of these. */}}
+{{- $kept := dict }}
+{{- range include "leasehold.nodePods" . | fromJsonArray }}
+{{- if not .ownsConfig }}
+{{- range $key, $value := lookup "v1" "ConfigMap" $.Release.Namespace $name | dig "data" (print $name "-0.yaml") "" | fromYaml }}
+{{- if hasKey $config $key }}{{ $_ := set $kept $key $value }}{{ end }}
+{{- end }}
 {{- end }}
 {{- end }}
 data:
   {{- /* All pods have the same arguments, so a file for each tells whether it forms the cluster or joins it. */}}
   {{- range until (int .Values.replicas) }}
   {{ $name }}-{{ . }}.yaml: | {{- include "leasehold.nodeFile" (list $ .) | nindent 4 }}
-    {{- if and $shared $config }}
-    {{- toYaml $config | nindent 4 }}
+    {{- with $kept }}
+    {{- toYaml . | nindent 4 }}
     {{- end }}
   {{- end }}
   {{- if .Values.restore.enabled }}

@@ -6,7 +6,10 @@
 {{- range $key, $default := dict "nodeSelector" (dict "kubernetes.io/os" "linux") "tolerations" (list (dict "operator" "Exists")) "resources" dict }}
 {{- $_ := set $values $key (dig $key $default $.Values.proxy) }}
 {{- end }}
-{{- $proxy := dict "Values" $values "Chart" .Chart "Release" .Release "OfProxies" true -}}
+{{- /* While a node has a lower priority, the proxies take the class that preempts nothing. */}}
+{{- $preempts := true }}
+{{- range include "leasehold.nodePods" . | fromJsonArray }}{{ $preempts = and $preempts (ge (int .priority) 1000000000) }}{{ end }}
+{{- $proxy := dict "Values" $values "Chart" .Chart "Release" .Release "OfProxies" $preempts -}}
 metadata:
   labels: {{- merge (dict) $selector (include "leasehold.optOuts" .Values.podLabels | fromJson) | toYaml | nindent 4 }}
   annotations: {{ include "leasehold.optOuts" .Values.podAnnotations }}

@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -149,7 +151,7 @@ func (w *waiter) pendingProxies(ctx context.Context) error {
 		return err
 	}
 	for _, p := range failing {
-		w.out.print(fmt.Sprintf("warning: check the host %s, because its proxy %s", p.Spec.NodeName, p.problem()))
+		w.out.print(fmt.Sprintf("warning: check the host %s, because its proxy %s", p.host(), p.problem()))
 	}
 	return nil
 }
@@ -164,21 +166,42 @@ func unfinishedProxies(set workload, pods []pod, nodesReadyAt, now time.Time) (f
 		return p.Annotations[templateAnnotation] == set.Spec.Template.Annotations[templateAnnotation]
 	}
 	templateWorks := slices.ContainsFunc(pods, func(p pod) bool { return updated(p) && p.ready() })
+	outdated := map[string]bool{} // the hosts on which such a proxy is ready
+	for _, p := range pods {
+		if !updated(p) && p.ready() {
+			outdated[p.host()] = true
+		}
+	}
 	for _, p := range pods {
 		overdue := min(now.Sub(p.CreationTimestamp.Time), now.Sub(nodesReadyAt)) > proxyStartsWithin
+		// A kubelet that reports NotReady creates no sandbox, but keeps its running Pods ready.
+		refused := p.Spec.NodeName != "" && p.condition(corev1.PodReadyToStartContainers).Status != corev1.ConditionTrue
 		switch {
 		case !updated(p) || p.ready() || p.DeletionTimestamp != nil:
-		case p.Spec.NodeName != "" && overdue && templateWorks:
+		case overdue && templateWorks && (refused || !outdated[p.host()]):
 			failing = append(failing, p)
+			delete(outdated, p.host())
 		// The node controller clears only Ready on a host that is down, and a Pod that was created there since has no other condition.
 		case p.Spec.NodeName == "" || p.condition(corev1.ContainersReady).Status == corev1.ConditionFalse:
 			return nil, fmt.Errorf("the proxy %s", p.problem())
 		}
 	}
-	for _, p := range pods {
-		if !updated(p) && p.ready() && !slices.ContainsFunc(failing, func(next pod) bool { return next.Spec.NodeName == p.Spec.NodeName }) {
-			return nil, fmt.Errorf("the proxy %s has not been replaced yet", p.Name)
-		}
+	if len(outdated) > 0 {
+		return nil, fmt.Errorf("the proxy on %s has not been replaced yet", slices.Min(slices.Collect(maps.Keys(outdated))))
 	}
 	return failing, nil
+}
+
+// host returns the host of a DaemonSet's Pod. Until the Pod is scheduled, only the affinity that its controller has added names it.
+func (p pod) host() string {
+	if p.Spec.NodeName != "" || p.Spec.Affinity == nil || p.Spec.Affinity.NodeAffinity == nil {
+		return p.Spec.NodeName
+	}
+	required := cmp.Or(p.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution, new(corev1.NodeSelector))
+	for _, term := range required.NodeSelectorTerms {
+		if len(term.MatchFields) > 0 {
+			return strings.Join(term.MatchFields[0].Values, "")
+		}
+	}
+	return ""
 }

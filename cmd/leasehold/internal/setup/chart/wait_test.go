@@ -16,6 +16,11 @@ func TestTheHookWaitsForProxiesUnlessTheirHostIsDown(t *testing.T) {
 	}
 	const yes, no = corev1.ConditionTrue, corev1.ConditionFalse
 	done, old, starting := proxy("next", "a", yes, yes), proxy("old", "b", yes, yes), proxy("next", "b", no, no)
+	unpulled, unscheduled := proxy("next", "b", no, no), proxy("next", "", "", "")
+	unpulled.Status.Conditions = append(unpulled.Status.Conditions, corev1.PodCondition{Type: corev1.PodReadyToStartContainers, Status: yes})
+	unscheduled.Spec.Affinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{
+		NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchFields: []corev1.NodeSelectorRequirement{{Key: "metadata.name", Values: []string{"b"}}}}},
+	}}}
 	var set workload
 	set.Spec.Template.Annotations = map[string]string{templateAnnotation: "next"}
 	for name, test := range map[string]struct {
@@ -25,14 +30,16 @@ func TestTheHookWaitsForProxiesUnlessTheirHostIsDown(t *testing.T) {
 		failing int
 	}{
 		"done":                               {pods: []pod{done}},
-		"just created":                       {pods: []pod{done, old, proxy("next", "b", "", "")}, err: "old-b has not been replaced"},
+		"just created":                       {pods: []pod{done, old, proxy("next", "b", "", "")}, err: "on b has not been replaced"},
 		"starting":                           {pods: []pod{done, old, starting}, err: "next-b is not ready"},
 		"none starts":                        {pods: []pod{old, starting}, waited: time.Hour, err: "next-b is not ready"},
-		"one has no room":                    {pods: []pod{done, proxy("next", "", "", "")}, waited: time.Hour, err: "next- is not ready"},
+		"one has no room":                    {pods: []pod{done, old, unscheduled}, waited: time.Hour, err: "next- is not ready"},
+		"one lacks the image":                {pods: []pod{done, old, unpulled}, waited: time.Hour, err: "next-b is not ready"},
+		"a full host is down":                {pods: []pod{done, proxy("old", "b", no, yes), unscheduled}, waited: time.Hour, failing: 1},
 		"a host went down before the change": {pods: []pod{done, proxy("old", "b", no, yes), proxy("next", "b", "", "")}},
 		"a host went down after the change":  {pods: []pod{done, proxy("next", "b", no, yes)}},
 		"a host has no network":              {pods: []pod{done, old, starting}, waited: time.Hour, failing: 1},
-		"and the others have yet to follow":  {pods: []pod{done, old, starting, proxy("old", "c", yes, yes)}, waited: time.Hour, err: "old-c has not"},
+		"and the others have yet to follow":  {pods: []pod{done, old, starting, proxy("old", "c", yes, yes)}, waited: time.Hour, err: "on c has not"},
 	} {
 		failing, err := unfinishedProxies(set, test.pods, noon, noon.Add(test.waited))
 		assert.Len(t, failing, test.failing, name)
