@@ -24,7 +24,7 @@ type replacement struct {
 //
 // The invariant is that a Pod that serves, or could serve again, stops only by an eviction, and only while all others are ready. The new
 // template may be one that cannot start. For example, leasehold-2 is updated and pending, and the container of leasehold-1 restarts. No
-// Pod is ready then, but the two outdated ones must stay, because they will regain the quorum.
+// Pod is ready then, but the two outdated ones must stay, because they will regain the quorum. A single replica has no quorum to keep.
 func nextReplacement(set workload, pods []pod, now time.Time) (next replacement, ok bool) {
 	complete := len(pods) == set.Spec.Replicas
 	outdated := slices.DeleteFunc(slices.Clone(pods), func(p pod) bool { return p.updatedIn(set) || p.DeletionTimestamp != nil })

@@ -19,7 +19,7 @@ import (
 )
 
 // usersAnnotation holds a groupsByUser in JSON. On the nodes' ConfigMap, it has the current users. On the Secret of the revocation list, it
-// has those whose certificates may not be revoked, so that one write changes both the list and that record.
+// records the users of the Job's last run, so that one write changes both the list and that record.
 const usersAnnotation = "leasehold/users"
 
 type groupsByUser map[string][]string
@@ -39,7 +39,7 @@ type chartUsers struct {
 	leftOver []string // removed users whom the record may lack
 }
 
-// load reads the current users. They are no arguments, because the Job of a failed upgrade can still run after that of a later one.
+// load reads the current users. Arguments could be outdated, because the Job of a failed upgrade can still run after that of a later one.
 func (u *chartUsers) load(ctx context.Context) (err error) {
 	var nodes corev1.ConfigMap
 	if err := u.store.api.do(ctx, http.MethodGet, u.store.path("configmaps/"+u.name), &nodes); err != nil {
