@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/leasehold/leasehold/cluster/clustertest/skip"
+	"github.com/leasehold/leasehold/cmd/internal/admin"
 	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/serve"
 )
@@ -107,10 +108,27 @@ func TestRenewalsContinueWhileNoSnapshotFits(t *testing.T) {
 	n.await("no space for a snapshot", "POST", smallLeases, newLeaseOf(0))
 	n.await("200 OK", "PATCH", smallLeases+"/held", `{"spec":{"holderIdentity":"a","renewTime":"2026-01-01T00:00:00.000000Z"}}`)
 	assert.Regexp(t, `leasehold_snapshot_failures_total [1-9]`, n.send("GET", "/metrics", ""))
+	n.await(`{"task":"snapshot"`, "GET", admin.StatusPath, "")
+	n.await(`"disks":[{"directory":"data"`, "GET", admin.StatusPath, "")
 
 	require.NoError(t, os.Remove(n.ballast))
 	n.await("201 Created", "POST", smallLeases, newLeaseOf(0))
 	assert.NotContains(t, n.Output(), "restarting the process")
+}
+
+func TestANodeReportsFailingBackupsUntilOneSucceeds(t *testing.T) {
+	skip.UnderRace(t)
+	link, target := filepath.Join(t.TempDir(), "link"), filepath.Join(t.TempDir(), "unmounted")
+	require.NoError(t, os.Symlink(target, link))
+	n := startSmallNode(t, "LEASEHOLD_BACKUP_DIR="+link, "LEASEHOLD_BACKUP_INTERVAL=1s")
+	n.await(`"failures":[{"task":"backup"`, "GET", admin.StatusPath, "")
+	require.NoError(t, os.Mkdir(target, 0o700))
+	n.Await(t, func() error {
+		if got := n.send("GET", admin.StatusPath, ""); !strings.HasPrefix(got, "200") || strings.Contains(got, `"failures"`) {
+			return errors.New(got)
+		}
+		return nil
+	})
 }
 
 func TestANodeWithoutSupervisorResumesAfterItsDiskWasFull(t *testing.T) {

@@ -35,9 +35,11 @@ type Log struct {
 
 	torn bool // the file ends within a line; only Run uses it
 
-	mu      sync.Mutex // guards what follows; never held across a write
-	pending []byte     // whole lines
-	closed  bool
+	mu         sync.Mutex // guards what follows; never held across a write
+	pending    []byte     // whole lines
+	closed     bool
+	writeErr   error     // of the last write of any lines
+	overflowed time.Time // when an event last did not fit into pending
 }
 
 // NewLog returns a Log that writes whole lines to out. Nothing is written before Run.
@@ -66,6 +68,7 @@ func (l *Log) Record(e *Event) {
 	defer l.mu.Unlock()
 	if l.closed || len(l.pending)+len(line)+1 > l.limit {
 		l.dropped.Inc()
+		l.overflowed = time.Now()
 		return
 	}
 	l.pending = append(append(l.pending, line...), '\n')
@@ -118,6 +121,9 @@ func (l *Log) Run(ctx context.Context) {
 		}
 		if len(lines) > 0 {
 			failing = err != nil
+			l.mu.Lock()
+			l.writeErr = err
+			l.mu.Unlock()
 		}
 	}
 	if err := l.out.Close(); err != nil {

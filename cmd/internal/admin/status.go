@@ -86,7 +86,39 @@ type NodeStatus struct {
 	ConnectionLimit ConnectionLimit `json:"connectionLimit,omitzero"`
 	// Rejections has at most MaxRejections entries, in the order of SortRejections.
 	Rejections []Rejection `json:"rejections,omitempty"`
+	// Disks are the file systems of the data directory and the backup directory, as far as the node can measure them.
+	Disks []Disk `json:"disks,omitempty"`
+	// Failures are the background tasks that are failing now. None of them affects Ready.
+	Failures []Failure `json:"failures,omitempty"`
 }
+
+// Disk is the space on the file system of a directory, in bytes.
+type Disk struct {
+	Directory string `json:"directory"` // DataDirectory or BackupDirectory
+	Path      string `json:"path"`
+	Size      uint64 `json:"size"`
+	Available uint64 `json:"available"` // without the blocks that are reserved for root
+}
+
+// Values of Disk.Directory, and of the label directory of the disks' metrics.
+const (
+	DataDirectory   = "data"
+	BackupDirectory = "backup"
+)
+
+// Failure says why a background task of a node fails.
+type Failure struct {
+	Task   string `json:"task"`
+	Reason string `json:"reason"`
+}
+
+// Values of Failure.Task. A later release may report others.
+const (
+	TaskSnapshot        = "snapshot"
+	TaskBackup          = "backup"
+	TaskAuditLog        = "audit-log"
+	TaskBootstrapMarker = "bootstrap-marker"
+)
 
 // ConnectionLimit counts the authenticated connections of a node.
 type ConnectionLimit struct {

@@ -4,13 +4,16 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -60,6 +63,10 @@ type Schedule struct {
 
 	success  prometheus.Gauge
 	failures prometheus.Counter
+
+	mu      sync.Mutex // guards what follows, which Run writes; never held across I/O
+	began   time.Time  // of the attempt in progress; zero between attempts
+	failure error      // of the last attempt
 }
 
 // New returns a Schedule. The caller runs it.
@@ -92,6 +99,22 @@ func (b *Schedule) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{b.success, b.failures, prometheus.NewGaugeFunc(interval, b.config.Interval.Seconds)}
 }
 
+// hangsAfter is how long an attempt may take before Failure reports it. A call on a mount whose server is gone never returns.
+const hangsAfter = 5 * time.Minute
+
+// Failure returns why backups are failing now, or nil. It does not access the disk.
+func (b *Schedule) Failure() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case b.store.State().Move().Phase != fsm.Own: // no backup is due, so none could clear a failure
+		return nil
+	case !b.began.IsZero() && time.Since(b.began) >= hangsAfter:
+		return fmt.Errorf("the current attempt has not finished after %s", time.Since(b.began).Truncate(time.Second))
+	}
+	return b.failure
+}
+
 // retryAfter is the pause before a failed backup is retried, unless the interval is shorter.
 const retryAfter = time.Minute
 
@@ -118,12 +141,13 @@ func (b *Schedule) ready(ctx context.Context) bool {
 
 // Run saves backups until ctx ends. The first is due when the newest in the directory is as old as the interval.
 func (b *Schedule) Run(ctx context.Context) {
-	failing, base := false, b.base()
+	base := b.base()
 	for {
 		wait, now := min(retryAfter, b.config.Interval), b.base()
 		if !b.ready(ctx) {
 			wait = min(time.Second, wait)
 		} else {
+			b.beginAttempt()
 			due, err := b.due(time.Now())
 			switch {
 			case err == nil && due > 0 && now == base:
@@ -133,8 +157,7 @@ func (b *Schedule) Run(ctx context.Context) {
 					base = now
 				}
 			}
-			b.tell(err, failing, wait)
-			failing = err != nil
+			b.endAttempt(err, wait)
 		}
 		for until := time.Now().Add(wait); time.Now().Before(until) && b.base() == now; {
 			if controllers.Pause(ctx, min(time.Until(until), time.Second)); ctx.Err() != nil {
@@ -147,8 +170,18 @@ func (b *Schedule) Run(ctx context.Context) {
 // base changes at each cut of a move. A backup is then due at once: all earlier ones lack the cluster's Leases, or have revisions far below.
 func (b *Schedule) base() uint64 { return b.store.State().Move().Base }
 
-// tell counts each failure. Of several in a row it logs the first, and later that backups are succeeding again.
-func (b *Schedule) tell(err error, failing bool, wait time.Duration) {
+func (b *Schedule) beginAttempt() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.began = time.Now()
+}
+
+// endAttempt counts each failure. Of several in a row it logs the first, and later that backups are succeeding again.
+func (b *Schedule) endAttempt(err error, wait time.Duration) {
+	b.mu.Lock()
+	failing := b.failure != nil
+	b.began, b.failure = time.Time{}, err
+	b.mu.Unlock()
 	switch {
 	case err != nil:
 		b.failures.Inc()
@@ -163,7 +196,7 @@ func (b *Schedule) tell(err error, failing bool, wait time.Duration) {
 // due returns how long it is until the next backup is due.
 func (b *Schedule) due(now time.Time) (time.Duration, error) {
 	if err := durable.MkdirAll(b.config.Dir, 0o700); err != nil {
-		return 0, err
+		return 0, cmp.Or(filekind.CheckLinks(b.config.Dir), err) // for a dangling link, mkdir says "file exists"
 	}
 	all, err := b.kept(now)
 	if err != nil || len(all) == 0 {

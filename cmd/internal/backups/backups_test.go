@@ -117,12 +117,45 @@ func TestABackupThatFailsKeepsTheOldOnesAndIsTriedAgain(t *testing.T) {
 		b := scheduledBackups(t, dir, &shelf{machine: fsm.New(fsm.Options{})})
 		time.Sleep(5*time.Minute + time.Second)
 		assert.EqualValues(t, 6, valueOf(t, b.failures))
+		assert.Error(t, b.Failure())
 		require.NoError(t, os.Remove(dir))
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()
 		names, err := b.kept(time.Now())
 		require.NoError(t, err)
 		assert.Len(t, names, 1)
+		assert.NoError(t, b.Failure())
+	})
+}
+
+func TestAFailureNamesADanglingLink(t *testing.T) {
+	link := filepath.Join(t.TempDir(), "link")
+	require.NoError(t, os.Symlink("unmounted", link))
+	for _, dir := range []string{link, link + "/", filepath.Join(link, "below")} {
+		synctest.Test(t, func(t *testing.T) {
+			b := scheduledBackups(t, dir, &shelf{machine: fsm.New(fsm.Options{})})
+			synctest.Wait()
+			assert.EqualError(t, b.Failure(), link+" is a symbolic link to unmounted, which does not exist")
+		})
+	}
+}
+
+func TestABackupThatHangsIsAFailureUntilItFinishes(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		resume := make(chan string)
+		config := Config{Node: "n1", Dir: dir, Interval: time.Hour, Retain: 1, Ancestry: func() string { return <-resume }}
+		b := New(&shelf{machine: fsm.New(fsm.Options{})}, in("CLUSTER"), config, hclog.NewNullLogger())
+		go b.Run(ctx)
+		time.Sleep(hangsAfter - time.Second)
+		assert.NoError(t, b.Failure())
+		time.Sleep(time.Second)
+		assert.ErrorContains(t, b.Failure(), "has not finished after 5m0s")
+		close(resume)
+		synctest.Wait()
+		assert.NoError(t, b.Failure())
 	})
 }
 

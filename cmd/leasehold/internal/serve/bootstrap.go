@@ -64,12 +64,14 @@ func (c *Config) mayBootstrap() bool {
 
 // writeBootstrapMarker creates the bootstrap marker once the node's log has members. An earlier marker would leave a node that crashes with no
 // cluster to join.
-func writeBootstrapMarker(ctx context.Context, config *Config, node *cluster.Node, logger hclog.Logger) {
+func writeBootstrapMarker(ctx context.Context, config *Config, node *cluster.Node, last *lastAttempt, logger hclog.Logger) {
+	defer last.record(nil) // the operator may have created the marker
 	for failed := false; config.mayBootstrap() && ctx.Err() == nil; controllers.Pause(ctx, markEvery) {
 		if len(node.Summary().Members) == 0 {
 			continue
 		}
 		err := durable.Write(config.BootstrapMarker, []byte(markerText), 0o644)
+		last.record(err)
 		if err != nil && !failed {
 			logger.Error("cannot create --bootstrap-marker-file, so this node could bootstrap a second cluster if it lost its data; retrying", "error", err)
 		}

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/leasehold/leasehold/cmd/internal/filekind"
 	"github.com/leasehold/leasehold/cmd/internal/process"
 )
 
@@ -21,7 +23,7 @@ func checkDirectory(dir string) (missing bool, err error) {
 	info, err := os.Stat(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return true, checkParent(dir)
+		return true, cmp.Or(filekind.CheckLinks(dir), checkParent(dir))
 	case err != nil:
 		return false, err
 	case !info.IsDir():
@@ -57,7 +59,7 @@ func checkLogFile(path string) error {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return checkParent(path)
+		return cmp.Or(filekind.CheckLinks(filepath.Dir(path)), checkParent(path))
 	case err != nil:
 		return err
 	case !info.Mode().IsRegular():

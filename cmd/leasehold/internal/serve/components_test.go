@@ -62,7 +62,7 @@ func (l *stopLog) logger() hclog.Logger {
 
 var (
 	partsBeforeNode = []string{"API server", "traces", "SIGHUP handler", "audit log", "token and RBAC reloader", "certificate reloader", "profiles", "peer port", "API port"}
-	partsOfNode     = []string{"watches", "memory management", "client certificate recheck", "controllers", "identity Lease", "requests", "election observer", "move", "etcd server", "Lease holder log", "revocation exchange", "node", "data disk metrics", "backups", "status socket", "member settings comparison"}
+	partsOfNode     = []string{"watches", "memory management", "client certificate recheck", "controllers", "identity Lease", "requests", "election observer", "move", "etcd server", "Lease holder log", "revocation exchange", "node", "status socket", "member settings comparison", "data disk metrics", "backups"}
 )
 
 func TestANodeStopsItsPartsInTheReverseOrderOfTheirStart(t *testing.T) {

@@ -18,6 +18,8 @@ import (
 type volume struct {
 	quota int64       // in bytes; a fifth of the volume's size, which leaves space for three snapshots and the log
 	full  atomic.Bool // whether the last Raft snapshot failed because the disk was full
+
+	lastSnapshot lastAttempt
 }
 
 func newVolume(dir string) *volume {
@@ -27,11 +29,12 @@ func newVolume(dir string) *volume {
 	return &volume{quota: math.MaxInt64}
 }
 
-// observeSnapshots wraps meters.Snapshot so that the result of each Raft snapshot also updates v.full.
+// observeSnapshots wraps meters.Snapshot so that the result of each Raft snapshot also updates v.
 func (v *volume) observeSnapshots(meters cluster.Meters) cluster.Meters {
 	next := meters.Snapshot
 	meters.Snapshot = func(err error) {
 		v.full.Store(diskFull(err))
+		v.lastSnapshot.record(err)
 		next(err)
 	}
 	return meters

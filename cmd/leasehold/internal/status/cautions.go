@@ -25,7 +25,7 @@ const clockMayDiffer = 1.0 // seconds
 
 // cautions returns the problems that the nodes report, and the expiry of the user's own certificate.
 func cautions(nodes []admin.Node, now time.Time) []caution {
-	all := slices.Concat(rejectionCautions(nodes), connectionCautions(nodes),
+	all := slices.Concat(rejectionCautions(nodes), connectionCautions(nodes), diskCautions(nodes), failureCautions(nodes),
 		moveCautions(nodes), bootstrapCautions(nodes), issuerCautions(nodes), reviewCautions(nodes), quotaCautions(nodes))
 	for _, n := range nodes {
 		var flags, details []string

@@ -84,7 +84,11 @@ To wait for a new node that is not a member yet, add --wait-for.`,
 			if err != nil {
 				return err
 			}
-			if err := printStatus(cmd.OutOrStdout(), nodes, output); err != nil {
+			var unmet []caution
+			if wait > 0 {
+				unmet = awaitedCautions(nodes, waitFor)
+			}
+			if err := printStatus(cmd.OutOrStdout(), nodes, output, unmet...); err != nil {
 				return err
 			}
 			if len(answered(nodes)) == 0 {

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -67,13 +69,14 @@ func cause(n admin.Node) string {
 	return strings.TrimPrefix(n.Error, "dial tcp "+strings.TrimPrefix(n.URL, "https://")+": connect: ")
 }
 
-func printStatus(out io.Writer, nodes []admin.Node, output string) error {
+// printStatus prints the nodes' status. A table also has the nodes' cautions, after the given ones.
+func printStatus(out io.Writer, nodes []admin.Node, output string, given ...caution) error {
 	if output == "json" {
 		return printable.WriteJSON(out, markRecoverySource(queried(nodes)))
 	}
 	nodes = printable.Fields(nodes)
 	sentence, good := verdict(nodes)
-	needed := cautions(nodes, time.Now())
+	needed := slices.Concat(given, cautions(nodes, time.Now()))
 	if good {
 		sentence = withCautions(sentence, needed)
 	}
@@ -103,7 +106,7 @@ func printStatus(out io.Writer, nodes []admin.Node, output string) error {
 			ready = "no"
 			fmt.Fprintf(&reasons, "\n%s: %s\n", at(n), n.NotReady)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\n", n.ID, n.Role, n.Term, n.Revision, n.AppliedIndex, lag(n, nodes), n.Version, ready)
+		fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%d\t%d\t%s\t%s\n", n.ID, shownRole(n), n.Term, shownRevision(n), n.AppliedIndex, lag(n, nodes), n.Version, ready)
 	}
 	if ids := clusterIDs(nodes); len(ids) == 1 {
 		fmt.Fprintf(&reasons, "\ncluster ID: %s\n", ids[0])
@@ -125,6 +128,27 @@ func printStatus(out io.Writer, nodes []admin.Node, output string) error {
 	}
 	_, err := io.WriteString(out, reasons.String())
 	return err
+}
+
+// shownRole returns a node's role in Raft, unless a recovery or restore keeps the node from serving. Such a node may still elect itself.
+func shownRole(n admin.Node) string {
+	switch {
+	case n.YieldedTo != "":
+		return "excluded"
+	case n.ReplacedBy != "":
+		return "replaced"
+	case len(n.FormerAwaited) > 0:
+		return "waiting"
+	}
+	return n.Role
+}
+
+// shownRevision returns "-" for a node that has yet to load its data. Its revision is that of an empty store, whatever its disk holds.
+func shownRevision(n admin.Node) string {
+	if n.AppliedIndex == 0 {
+		return "-"
+	}
+	return strconv.FormatUint(n.Revision, 10)
 }
 
 // lag returns how many committed entries of its own cluster a node has not applied.

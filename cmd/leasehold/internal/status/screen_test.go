@@ -77,6 +77,20 @@ func TestTheStatusTellsHowFarANodeLagsBehind(t *testing.T) {
 	assert.Equal(t, "n2 at https://host2: no quorum", lines[6])
 }
 
+func TestTheTableShowsNeitherAnIdleLeaderNorTheRevisionOfAnUnloadedStore(t *testing.T) {
+	for row, status := range map[string]cluster.Status{
+		"n1 excluded 0 5000 7": {Role: "leader", Revision: 5000, AppliedIndex: 7, YieldedTo: "n2 at host2:7543"},
+		"n1 replaced 0 5000 7": {Role: "leader", Revision: 5000, AppliedIndex: 7, ReplacedBy: "b"},
+		"n1 waiting 0 5000 7":  {Role: "leader", Revision: 5000, AppliedIndex: 7, FormerAwaited: []string{"host2:7543"}},
+		"n1 follower 0 - 0":    {Role: "follower", Revision: 1000, LastIndex: 90},
+		"n1 waiting 0 - 0":     {Role: "waiting", Revision: 1000, Prepared: true},
+	} {
+		status.ID = "n1"
+		table := tableOf(t, []admin.Node{{NodeStatus: admin.NodeStatus{Status: status}}})
+		assert.Contains(t, strings.Join(strings.Fields(table), " "), "READY "+row+" ")
+	}
+}
+
 func TestTheStatusFitsIntoANarrowTerminal(t *testing.T) {
 	large := uint64(9_999_999_999)
 	ready := admin.Node{NodeStatus: admin.NodeStatus{URL: "https://leasehold-0.leasehold.prod.svc:7443", Version: "v0.10.0", Status: cluster.Status{

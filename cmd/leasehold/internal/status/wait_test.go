@@ -106,6 +106,31 @@ func TestStatusDoesNotTrustAReadyNodeUntilItCouldHaveNoticedAFailure(t *testing.
 	}
 }
 
+func TestAFailedWaitDoesNotSayHealthy(t *testing.T) {
+	blocked := admin.Node{NodeStatus: admin.NodeStatus{Status: cluster.Status{ID: "n4", Role: "waiting"}}}
+	starting := admin.Node{NodeStatus: admin.NodeStatus{Status: cluster.Status{ID: "n4"}}, Error: "responded with 503", Waits: true}
+	silent := admin.Node{NodeStatus: admin.NodeStatus{Status: cluster.Status{ID: "n4"}}, Error: "connection refused"}
+	for name, c := range map[string]struct {
+		outside []admin.Node
+		only    string
+		fails   bool
+	}{
+		"it cannot join":          {[]admin.Node{blocked}, "", true},
+		"it waits for its disk":   {[]admin.Node{starting}, "", true},
+		"it has no context":       {nil, "n4", true},
+		"it was removed":          {[]admin.Node{silent}, "", false},
+		"another node is awaited": {[]admin.Node{blocked}, "n1", false},
+	} {
+		nodes := append(readyNodes("n1", "n2", "n3"), c.outside...)
+		assert.Equal(t, c.fails, checkReady(nodes, c.only) != nil, name)
+		want := "^healthy: "
+		if c.fails {
+			want = "^SERVING: .*; warning: --wait gave up on n4\n"
+		}
+		assert.Regexp(t, want, tableOf(t, nodes, awaitedCautions(nodes, c.only)...), name)
+	}
+}
+
 func TestWaitDoesNotBlameAReadyNodeForTwoClusters(t *testing.T) {
 	nodes := readyNodes("n1", "n2")
 	nodes[0].Cluster, nodes[1].Cluster = "a", "b"

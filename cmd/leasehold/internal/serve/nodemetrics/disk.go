@@ -71,6 +71,14 @@ func (m *Disk) Run(ctx context.Context) {
 	}
 }
 
+// Space returns the last measurement, in bytes. size is 0 if there is none.
+func (m *Disk) Space() (size, available uint64) {
+	if space := m.last.Load(); space != nil {
+		return space.size, space.available
+	}
+	return 0, 0
+}
+
 // Describe implements prometheus.Collector.
 func (m *Disk) Describe(descs chan<- *prometheus.Desc) {
 	descs <- m.size
