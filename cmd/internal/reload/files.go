@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 )
 
 // File is the content of a file at one read.
@@ -21,22 +22,42 @@ func Fixed(paths ...string) func() ([]string, error) {
 	return func() ([]string, error) { return paths, nil }
 }
 
-// stat returns path, mode, size and time of each file as one string to compare, and the sum of the sizes. It returns zeros after an error.
-func (p *part) stat() (stamp string, size int64) {
+// stamp is the metadata of a part's files. Nearly every change of a file changes it.
+type stamp []fileStamp
+
+type fileStamp struct {
+	path           string
+	mode           os.FileMode
+	size, modified int64
+	inode          uint64
+	user, group    uint32
+}
+
+// stat returns the present stamp, or nil after an error.
+func (p *part) stat() stamp {
 	paths, err := p.Paths()
 	if err != nil {
-		return "", 0
+		return nil
 	}
-	var all strings.Builder
-	for _, path := range paths {
+	all := make(stamp, len(paths))
+	for i, path := range paths {
 		info, err := os.Stat(path)
 		if err != nil {
-			return "", 0
+			return nil
 		}
-		size += info.Size()
-		fmt.Fprintf(&all, "%q %s %d %d\n", path, info.Mode(), info.Size(), info.ModTime().UnixNano())
+		system := info.Sys().(*syscall.Stat_t)
+		all[i] = fileStamp{path, info.Mode(), info.Size(), info.ModTime().UnixNano(), system.Ino, system.Uid, system.Gid}
 	}
-	return all.String(), size
+	return all
+}
+
+// large reports whether it is too expensive to read the files at each poll.
+func (s stamp) large() bool {
+	var bytes int64
+	for _, file := range s {
+		bytes += max(file.size, bytesPerFile)
+	}
+	return bytes > largeBytes
 }
 
 // digest identifies the paths and contents of files, or the error of reading them. A file's time is less reliable: it may be set back, or

@@ -20,12 +20,21 @@ const PollEvery = time.Second
 // These count polls. Each is a multiple of the one before.
 const (
 	retryEvery    = 5  // content that cannot be used is tried again, since the cause may be another file or the clock
-	rereadEvery   = 30 // large files are read although their sizes and times are the same
+	rereadEvery   = 30 // large files are read although their stamp is the same
 	complainEvery = 60
 )
 
-// largeBytes is the size of a part's files up to which each poll reads them.
-const largeBytes = 1 << 20
+// Each poll reads the files of a part, unless they exceed largeBytes in total. Opening a file costs as much as reading bytesPerFile.
+const (
+	largeBytes   = 1 << 20
+	bytesPerFile = 16 << 10
+)
+
+// While its files are in use, a part skips one poll in a row for every filesPerSkip files, but at most maxSkips.
+const (
+	filesPerSkip = 200
+	maxSkips     = 4
+)
 
 // Part is a set of files that are reloaded together or not at all.
 type Part struct {
@@ -65,8 +74,11 @@ type part struct {
 	seen   digest // of the last read
 	used   digest // of the files in use
 	failed digest // of the last content that counted as a failure
-	stamp  string // result of stat before the last read
-	age    int    // polls since seen has changed
+	stamp  stamp  // taken before the last read
+	age    int    // polls since seen has changed, without the skipped ones
+
+	polled  time.Time // start of the last poll that was not skipped
+	skipped int       // polls since then
 }
 
 // New returns a Reloader without parts.
@@ -118,25 +130,38 @@ func (r *Reloader) Ask() {
 // Poll uses the files that have changed and are the same as at the last poll.
 func (r *Reloader) Poll() {
 	start := time.Now()
+	settled := start
 	for _, p := range r.parts {
-		p.age++
-		stamp, size := p.stat()
-		if size > largeBytes && stamp == p.stamp && p.age%rereadEvery != 1 {
+		if p.upToDate() && p.skipped < min(len(p.stamp)/filesPerSkip, maxSkips) {
+			p.skipped++
+			if p.polled.Before(settled) {
+				settled = p.polled
+			}
 			continue
 		}
-		p.stamp = stamp
-		files, found, err := p.read()
-		switch {
-		case found != p.seen:
-			p.seen, p.age = found, 0
-		case !p.upToDate() && p.age%retryEvery == 1:
-			r.try(p, files, err)
-		}
+		p.polled, p.skipped = start, 0
+		r.poll(p)
 	}
 	if !slices.ContainsFunc(r.parts, func(p *part) bool { return !p.upToDate() && p.seen != p.failed }) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.settled = start
+		r.settled = settled
+	}
+}
+
+func (r *Reloader) poll(p *part) {
+	p.age++
+	stamp := p.stat()
+	if stamp.large() && slices.Equal(stamp, p.stamp) && p.age%rereadEvery != 1 {
+		return
+	}
+	p.stamp = stamp
+	files, found, err := p.read()
+	switch {
+	case found != p.seen:
+		p.seen, p.age = found, 0
+	case !p.upToDate() && p.age%retryEvery == 1:
+		r.try(p, files, err)
 	}
 }
 

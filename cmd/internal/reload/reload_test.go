@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -128,6 +129,60 @@ func TestALargeFileIsReadSeldomUnlessItsSizeOrTimeChanges(t *testing.T) {
 	w.write("cc" + strings.Repeat(" ", largeBytes))
 	w.poll(2)
 	assert.Equal(t, "c", w.inUse[:1])
+}
+
+// directory is a Reloader with many files, which hold "one" at first.
+type directory struct {
+	*Reloader
+	paths        []string
+	inUse        []File
+	looks, reads int
+}
+
+func watchDirectory(t *testing.T, files int) *directory {
+	d, dir := &directory{Reloader: New(hclog.NewNullLogger())}, t.TempDir()
+	for i := range files {
+		d.paths = append(d.paths, filepath.Join(dir, strconv.Itoa(i)))
+		require.NoError(t, os.WriteFile(d.paths[i], []byte("one"), 0o600))
+	}
+	require.NoError(t, d.Add(Part{
+		Paths: func() ([]string, error) { d.looks++; return d.paths, nil },
+		Read:  func(paths []string) ([]File, error) { d.reads++; return readAll(paths) },
+		Use:   func(files []File) error { d.inUse = files; return nil },
+	}))
+	d.Poll()
+	d.looks, d.reads = 0, 0
+	return d
+}
+
+func TestManyUnchangedFilesAreNeitherReadNorListedAtEachPoll(t *testing.T) {
+	d := watchDirectory(t, 1000)
+	for range 20 {
+		d.Poll()
+	}
+	assert.Zero(t, d.reads)
+	assert.Equal(t, 4, d.looks)
+}
+
+func TestAChangeAmongManyFilesIsUsedWithinSixPollsAndNotSettledBefore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := watchDirectory(t, 1000)
+		// The replacement has the same size and time, as the files of a reproducible build do.
+		path := d.paths[500]
+		before, err := os.Stat(path)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(path+".new", []byte("two"), 0o600))
+		require.NoError(t, os.Chtimes(path+".new", before.ModTime(), before.ModTime()))
+		require.NoError(t, os.Rename(path+".new", path))
+		written := time.Now()
+
+		for range 6 {
+			time.Sleep(PollEvery)
+			d.Poll()
+			assert.Equal(t, string(d.inUse[500].Data) == "two", d.Settled().After(written))
+		}
+		assert.Equal(t, "two", string(d.inUse[500].Data))
+	})
 }
 
 // A chown changes neither size nor time. Root may read every file, so the test makes Read fail.

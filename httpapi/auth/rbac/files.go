@@ -32,10 +32,14 @@ func Files(path string) ([]string, error) {
 		if strings.HasPrefix(entry.Name(), ".") || !slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(name))) {
 			continue
 		}
-		if info, err := os.Stat(name); err != nil {
-			return nil, err
-		} else if info.IsDir() {
-			continue
+		if !entry.Type().IsRegular() { // a link may lead to a directory
+			info, err := os.Stat(name)
+			if err != nil {
+				return nil, err
+			}
+			if info.IsDir() {
+				continue
+			}
 		}
 		files = append(files, name)
 	}
