@@ -16,6 +16,9 @@ type continueToken struct {
 	Version  string `json:"v"`
 	Revision int64  `json:"rv"`    // revision of the first page; -1 to continue at the latest revision
 	Start    string `json:"start"` // lowest key that the next page may contain, without the namespace if the request's path has one
+
+	// Remaining is the remainingItemCount of a page of namespaces, or 0. It is not part of kube-apiserver's format.
+	Remaining int64 `json:"remaining,omitempty"`
 }
 
 const (
@@ -25,25 +28,37 @@ const (
 
 // encodeContinue returns a continue token for a list at revision. after is the last key (namespace/name) of the current page.
 func encodeContinue(after, namespace string, revision int64) string {
+	return newContinueToken(after, namespace, revision).encode()
+}
+
+func newContinueToken(after, namespace string, revision int64) continueToken {
 	start := after
 	if namespace != "" {
 		start = strings.TrimPrefix(after, namespace+"/")
 	}
-	token, err := json.Marshal(continueToken{Version: continueVersion, Revision: revision, Start: start + "\x00"})
+	return continueToken{Version: continueVersion, Revision: revision, Start: start + "\x00"}
+}
+
+func (c continueToken) encode() string {
+	token, err := json.Marshal(c)
 	if err != nil {
 		panic(err) // marshaling strings and an integer cannot fail
 	}
 	return base64.RawURLEncoding.EncodeToString(token)
 }
 
+func decodeContinue(token string) (c continueToken, err error) {
+	data, err := base64.RawURLEncoding.DecodeString(token)
+	if err == nil {
+		err = json.Unmarshal(data, &c)
+	}
+	return c, err
+}
+
 // parseContinue decodes a token. It returns the key (namespace/name) after which the list continues, and the revision to read.
 func parseContinue(token, namespace string) (after string, revision int64, err error) {
-	data, err := base64.RawURLEncoding.DecodeString(token)
+	c, err := decodeContinue(token)
 	if err != nil {
-		return "", 0, fmt.Errorf("continue key is not valid: %w", err)
-	}
-	var c continueToken
-	if err := json.Unmarshal(data, &c); err != nil {
 		return "", 0, fmt.Errorf("continue key is not valid: %w", err)
 	}
 	switch {

@@ -27,7 +27,7 @@ func (s *server) list(q *request) (*response, error) {
 	if listErr := (*largeListError)(nil); errors.As(err, &listErr) && options.Limit > 0 { // too large, but the client paginates: return a shorter page
 		objects = objects[:min(int64(listErr.maxObjects), options.Limit)]
 		revision, _ := strconv.ParseInt(meta.ResourceVersion, 10, 64)
-		meta.Continue = encodeContinue(objects[len(objects)-1].Key.String(), options.selector.namespace, revision)
+		meta.Continue = encodeContinue(objects[len(objects)-1].Key.String(), options.pathNamespace, revision)
 		meta.RemainingItemCount = nil
 		return s.listResponse(q, objects, meta)
 	}
@@ -90,10 +90,10 @@ func (s *server) selectPage(state *fsm.State, after string, options *listOptions
 		return slices.AppendSeq(objects, state.Scan(selector.kind.Resource.Resource, selector.namespace, after)), meta
 	}
 	last := ""
-	for object := range state.Scan(selector.kind.Resource.Resource, selector.namespace, after) {
+	for object := range selector.candidates(state, after) {
 		// If the page is full and another object remains, return a continue token, even if no remaining object matches the selector.
 		if limit > 0 && len(objects) == limit {
-			meta.Continue = encodeContinue(last, selector.namespace, int64(revision))
+			meta.Continue = encodeContinue(last, options.pathNamespace, int64(revision))
 			if selector.matchesAll() {
 				remaining := int64(state.Count(selector.kind.Resource.Resource, selector.namespace, last))
 				meta.RemainingItemCount = &remaining
@@ -149,7 +149,7 @@ func (s *server) stateForContinue(q *request, options *listOptions) (state *fsm.
 	if resourceVersion := options.ResourceVersion; resourceVersion != "" && resourceVersion != "0" {
 		return nil, "", badRequest("specifying resource version is not allowed when using continue")
 	}
-	namespace := options.selector.namespace
+	namespace := options.pathNamespace
 	after, revision, err := parseContinue(options.Continue, namespace)
 	if err != nil {
 		return nil, "", badRequest("invalid continue token: %v", err)

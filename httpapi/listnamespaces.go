@@ -1,8 +1,6 @@
 package httpapi
 
 import (
-	"slices"
-
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
@@ -38,23 +36,17 @@ func (s *server) selectNamespacePage(state *fsm.State, after string, options *li
 	if options.ResourceVersion == "0" {
 		limit = 0
 	}
-	names := s.namespaceNames(state)
-	if after != "" {
-		at, found := slices.BinarySearch(names, after)
-		if found {
-			at++
-		}
-		names = names[at:]
-	}
 	meta := metav1.ListMeta{ResourceVersion: formatRevision(state.Revision()), ShardInfo: options.selector.shardInfo()}
 	var objects []*fsm.Object
-	for i, name := range names {
+	for name := range s.namespaceNames(state, after) {
 		if limit > 0 && len(objects) == limit {
-			meta.Continue = encodeContinue(objects[limit-1].Key.Name, "", int64(state.Revision()))
+			last := objects[limit-1].Key.Name
+			token := newContinueToken(last, "", int64(state.Revision()))
 			if options.selector.matchesAll() {
-				remaining := int64(len(names) - i)
-				meta.RemainingItemCount = &remaining
+				token.Remaining = s.remainingNamespaces(state, last, options)
+				meta.RemainingItemCount = &token.Remaining
 			}
+			meta.Continue = token.encode()
 			break
 		}
 		if object := namespaceObject(state, name); options.selector.matchesNamespace(object) {
@@ -62,6 +54,17 @@ func (s *server) selectNamespacePage(state *fsm.State, after string, options *li
 		}
 	}
 	return objects, meta
+}
+
+// remainingNamespaces returns how many namespaces follow a full page that ends with last. Only the first page has to count them.
+func (s *server) remainingNamespaces(state *fsm.State, last string, options *listOptions) (remaining int64) {
+	if previous, err := decodeContinue(options.Continue); err == nil && previous.Remaining > options.Limit {
+		return previous.Remaining - options.Limit
+	}
+	for range s.namespaceNames(state, last) {
+		remaining++
+	}
+	return remaining
 }
 
 // namespaceOptions parses the options of a namespace list or watch, which may also select by status.phase.

@@ -2,7 +2,9 @@ package httpapi
 
 import (
 	"fmt"
+	"iter"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"k8s.io/apimachinery/pkg/apis/meta/internalversion"
@@ -12,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	labelselector "k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/selection"
 
 	"github.com/leasehold/leasehold/cluster/changefeed"
 	"github.com/leasehold/leasehold/fsm"
@@ -22,7 +25,8 @@ import (
 // listOptions are the validated query parameters of a list, a watch or a deletion of a collection.
 type listOptions struct {
 	internalversion.ListOptions
-	selector selector
+	selector      selector
+	pathNamespace string // "" for a request across all namespaces
 }
 
 // listOptions parses the query as kube-apiserver does: 400 if a value cannot be parsed, 422 if parameters contradict each other.
@@ -41,7 +45,7 @@ func (s *server) listOptions(q *request) (*listOptions, error) {
 
 // listOptionsWithFields is listOptions with a custom set of selectable fields. convertField returns an error for an unsupported field.
 func (s *server) listOptionsWithFields(q *request, convertField fields.TransformFunc) (*listOptions, error) {
-	options := &listOptions{selector: selector{kind: q.kind, namespace: q.key.Namespace}}
+	options := &listOptions{selector: selector{kind: q.kind, namespace: q.key.Namespace}, pathNamespace: q.key.Namespace}
 	if len(q.query) > 0 {
 		if err := internalscheme.ParameterCodec.DecodeParameters(q.query, metav1.SchemeGroupVersion, &options.ListOptions); err != nil {
 			return nil, badRequest("%v", err)
@@ -74,7 +78,8 @@ func (o *listOptions) revision() (uint64, error) { return parseVersion(o.Resourc
 // selector determines which objects a list or a watch includes.
 type selector struct {
 	kind      *decide.Kind
-	namespace string                 // from the path; "" for all namespaces
+	namespace string                 // the only namespace that can match, taken from the path or the field selector; "" for any namespace
+	excluded  []string               // namespaces that the field selector rules out
 	name      string                 // the only name that can match, taken from the field selector or the path; "" for any name
 	fields    fields.Selector        // nil when there is none
 	labels    labelselector.Selector // nil when there is none
@@ -94,8 +99,37 @@ func (s *selector) setSelectors(byField fields.Selector, byLabel labelselector.S
 	}
 	s.fields = byField
 	s.name, _ = byField.RequiresExactMatch("metadata.name")
+	if s.namespace == "" {
+		s.namespace, _ = byField.RequiresExactMatch("metadata.namespace")
+	}
+	for _, term := range byField.Requirements() {
+		if term.Field == "metadata.namespace" && term.Operator == selection.NotEquals {
+			s.excluded = append(s.excluded, term.Value)
+		}
+	}
 	return nil
 }
+
+// candidates yields the objects past the key after, in order, but only those in namespaces that can match.
+func (s *selector) candidates(state *fsm.State, after string) iter.Seq[*fsm.Object] {
+	return func(yield func(*fsm.Object) bool) {
+		for after, more := after, true; more; {
+			more = false
+			for object := range state.Scan(s.kind.Resource.Resource, s.namespace, after) {
+				if slices.Contains(s.excluded, object.Key.Namespace) {
+					after, more = pastNamespace(object.Key.Namespace), true
+					break
+				}
+				if !yield(object) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// pastNamespace returns a key that sorts after all objects of a namespace, and before those of the next. '0' is the byte after '/'.
+func pastNamespace(name string) string { return name + "0" }
 
 // matchesAll reports whether there is no field, label or shard selector.
 func (s *selector) matchesAll() bool { return s.fields == nil && s.labels == nil && s.shard == nil }

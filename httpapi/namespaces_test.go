@@ -122,7 +122,7 @@ func TestWatchOfNamespacesAgreesWithTheirLists(t *testing.T) {
 	names := func(revision uint64) []string {
 		at, err := d.store.History().At(revision)
 		require.NoError(t, err)
-		return s.namespaceNames(at)
+		return slices.Collect(s.namespaceNames(at, ""))
 	}
 	for i, f := range followers {
 		revision := begin + uint64(i)
@@ -246,6 +246,6 @@ func BenchmarkNamespacesOfManyLeases(b *testing.B) {
 	s, state := newServer(b, store), store.State()
 	b.ReportAllocs()
 	for b.Loop() {
-		require.Len(b, s.namespaceNames(state), 24)
+		require.Len(b, slices.Collect(s.namespaceNames(state, "")), 24)
 	}
 }

@@ -29,7 +29,7 @@ func (w objectEventWriter) writeState(state *fsm.State) error {
 			}
 		}
 	} else {
-		for object := range state.Scan(w.selector.kind.Resource.Resource, w.selector.namespace, "") {
+		for object := range w.selector.candidates(state, "") {
 			if err := writeIfMatches(object); err != nil {
 				return err
 			}

@@ -49,7 +49,7 @@ func (w *namespaceEventWriter) writeState(state *fsm.State) error {
 		return err
 	}
 	w.loadNamespaces(state)
-	for _, name := range w.server.namespaceNames(state) {
+	for name := range w.server.namespaceNames(state, "") {
 		if err := w.throttle.beforeItem(); err != nil {
 			return err
 		}
@@ -66,7 +66,7 @@ func (w *namespaceEventWriter) writeState(state *fsm.State) error {
 
 func (w *namespaceEventWriter) loadNamespaces(state *fsm.State) {
 	w.namespaces = make(map[string]namespaceState)
-	for _, name := range w.server.namespaceNames(state) {
+	for name := range w.server.namespaceNames(state, "") {
 		entry := namespaceState{stored: state.Get(namespace.Key(name))}
 		for _, resource := range w.server.resources {
 			entry.objectCount += state.Count(resource, name, "")
