@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -73,14 +74,37 @@ func (c *Controller) Run(ctx context.Context) error {
 				held[name] = time.Now()
 			}
 		}
-		if idle {
-			c.awaitChange(ctx, state.Revision())
+		// A scan visits every Namespace object, so renewals of Leases must not cause one.
+		for revision, due := state.Revision(), false; !due; {
+			if idle {
+				c.awaitChange(ctx, revision)
+			}
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-tick.C:
+			}
+			revision, due = c.namespaceChangedAfter(revision)
+			due = due || !idle
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
+	}
+}
+
+// namespaceChangedAfter reports whether a Namespace object may have changed after revision. If none has, it returns the last revision that it checked.
+func (c *Controller) namespaceChangedAfter(revision uint64) (checked uint64, changed bool) {
+	store, ok := c.store.(interface{ History() *fsm.History })
+	if !ok {
+		return 0, true
+	}
+	for {
+		events, _, err := store.History().After(revision, math.MaxInt)
+		if err != nil || slices.ContainsFunc(events, func(e fsm.Event) bool { return e.Object.Key.Resource == namespace.Resource }) {
+			return 0, true
 		}
+		if len(events) == 0 {
+			return revision, false
+		}
+		revision = events[len(events)-1].Revision
 	}
 }
 

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/assert"
@@ -271,4 +274,36 @@ func TestANewLeaderGoesOnWithADeletion(t *testing.T) {
 	for _, node := range w.Nodes() {
 		assert.Zero(t, node.State().Count("leases", "large", ""))
 	}
+}
+
+// scanCounter counts how often the controller fetches the state to scan it.
+type scanCounter struct {
+	*cluster.Node
+	scans atomic.Int64
+}
+
+func (s *scanCounter) State() *fsm.State {
+	s.scans.Add(1)
+	return s.Node.State()
+}
+
+func TestWritesOfLeasesCauseNoScanOfTheNamespaces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, 1)
+		w.create(in("ns"))
+		store := &scanCounter{Node: w.Node(1)}
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() { _ = termination.New(store, w.writer(store.Node), hclog.NewNullLogger()).Run(ctx) })
+		defer running.Wait()
+		defer cancel()
+
+		for i := range 5 {
+			w.create(lease("ns", fmt.Sprint("l", i)))
+			time.Sleep(time.Second)
+		}
+		assert.EqualValues(t, 1, store.scans.Load())
+		w.delete("ns")
+		w.goes("ns")
+	})
 }
