@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/internal/leasename"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/contend"
 	"github.com/leasehold/leasehold/cmd/leasehold/internal/lock/guard"
+	_ "github.com/leasehold/leasehold/cmd/leasehold/internal/lock/startup" // defers the garbage collector
 )
 
 // Name is the command's.
