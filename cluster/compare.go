@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster/internal/datadir"
+	"github.com/leasehold/leasehold/cluster/tick"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -81,14 +82,13 @@ func (c *stateHashes) lastMajorityMatch() uint64 {
 // mark), and each node asks the others for their state hash at that index. If a majority agrees on a hash that differs from this node's,
 // the node exits, and will not start with this data directory again.
 func (n *Node) compareReplicas(ctx context.Context) {
-	ticker := time.NewTicker(n.overridable("lookForMark", hashCheckPollInterval, hashCheckPollInterval/10))
-	defer ticker.Stop()
+	period := n.overridable("lookForMark", hashCheckPollInterval, hashCheckPollInterval/10)
 	last := time.Now()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case now := <-ticker.C:
+		case now := <-tick.Next(period):
 			if term := n.lifecycle.load().term; term != nil && now.Sub(last) >= n.overridable("compareReplicas", compareInterval, time.Second) {
 				last = now
 				if _, err := n.committer.Commit(term.ctx, fsm.MarkCommand()); err != nil {

@@ -8,20 +8,20 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leasehold/leasehold/cluster/internal/datadir"
+	"github.com/leasehold/leasehold/cluster/tick"
 	"github.com/leasehold/leasehold/fsm"
 )
 
 // reconcileMembers updates the members while this node is the leader of term. It promotes non-voters that have caught up, records the
 // addresses that members advertise, and adds the data directory IDs that versions up to v0.3.0 left out of Raft's configuration.
 func (n *Node) reconcileMembers(ctx context.Context, term uint64) {
-	ticker := time.NewTicker(n.config.ElectionTimeout / 2)
-	defer ticker.Stop()
+	period := n.config.ElectionTimeout / 2
 	for {
 		committed := n.raft().CommitIndex()
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-tick.Next(period):
 		}
 		if n.machine.Level() < fsm.LevelMembers {
 			continue
@@ -92,7 +92,7 @@ func (n *Node) persistMembers(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(n.overridable("rosterEvery", persistMembersInterval, persistMembersInterval/5)):
+		case <-tick.Next(n.overridable("rosterEvery", persistMembersInterval, persistMembersInterval/5)):
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/cluster/internal/peerport"
 	"github.com/leasehold/leasehold/cluster/internal/trust"
+	"github.com/leasehold/leasehold/cluster/tick"
 )
 
 // prober sends probes: requests that ask the process at a member's address to describe itself and its committed log. Only a probe can
@@ -54,7 +55,7 @@ func (p *prober) contactMembers(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(n.overridable("announceEvery", memberProbeInterval, memberProbeInterval/5)):
+		case <-tick.Next(n.overridable("announceEvery", memberProbeInterval, memberProbeInterval/5)):
 		}
 	}
 }

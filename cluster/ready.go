@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/leasehold/leasehold/cluster/tick"
 )
 
 var errNoContact = fmt.Errorf("no recent contact with a majority: %w", ErrUnavailable)
@@ -75,8 +77,9 @@ func (r *readiness) run(ctx context.Context, barrier func(context.Context) error
 		attemptCtx, cancel := context.WithTimeout(ctx, r.timing.Call)
 		err := barrier(attemptCtx)
 		cancel()
-		delay := r.timing.ReadyEvery
+		var next <-chan time.Time
 		if err == nil {
+			next = tick.Next(r.timing.ReadyEvery)
 			r.recordSuccess()
 			if lastLogged != readyMessage {
 				lastLogged = readyMessage
@@ -88,13 +91,13 @@ func (r *readiness) run(ctx context.Context, barrier func(context.Context) error
 				lastLogged = notReadyMessage
 				r.logger.Warn(lastLogged, "error", err)
 			}
-			delay /= 10
+			next = time.After(r.timing.ReadyEvery / 10)
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-r.wake:
-		case <-time.After(delay):
+		case <-next:
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/leasehold/leasehold/cluster/tick"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -19,15 +20,14 @@ type revisionSample struct {
 // same events. Followers also record which revision was current when, so that they can compact as soon as they become leader. Each new leader
 // proposes its Config.HistoryBytes as the size limit for all replicas.
 func (n *Node) compact(ctx context.Context) {
-	ticker := time.NewTicker(n.overridable("compactEvery", compactInterval, compactInterval/50))
-	defer ticker.Stop()
+	period := n.overridable("compactEvery", compactInterval, compactInterval/50)
 	var samples []revisionSample
 	var lastLimitProposalTerm *leaderTerm // the last term in which this node proposed Config.HistoryBytes
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case now := <-ticker.C:
+		case now := <-tick.Next(period):
 			revision := n.State().Revision()
 			samples = append(samples, revisionSample{now, revision})
 			var compactTo uint64

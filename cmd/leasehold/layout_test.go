@@ -39,7 +39,7 @@ var exceptions = map[string][]string{
 type ban struct{ from, to, except, why string }
 
 var bans = []ban{
-	{from: "cluster/internal/...", to: "cluster/...", except: "cluster/internal/... cluster/backup cluster/durable", why: "an internal package is understood without the node"},
+	{from: "cluster/internal/...", to: "cluster/...", except: "cluster/internal/... cluster/backup cluster/durable cluster/tick", why: "an internal package is understood without the node"},
 	{from: "cluster", to: "cluster/store cluster/changefeed", why: "the node does not know its users"},
 	{from: "cluster/changefeed", to: "cluster/... net/http", except: "cluster/internal/vary", why: "it reads only the history, for any protocol"},
 	{from: "cluster/store", to: "cluster/internal/... net/http", why: "it uses only the node's exported methods, for any protocol"},

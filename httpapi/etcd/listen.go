@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/tick"
 )
 
 // Serve accepts connections until Shutdown, and closes the listener. While the node is not ready, Serve sends its clients away and
@@ -88,12 +89,11 @@ func (s *Server) servePeriod(address net.Addr, accepted <-chan acceptance) error
 // awaitShedding returns when ctx ends, or when two checks in a row have found the node not ready or newly leaving. By the second one a
 // balancer knows it too, and does not bring the clients back.
 func (s *Server) awaitShedding(ctx context.Context) {
-	ticker := time.NewTicker(cluster.TimingOf(s.config.ElectionTimeout).CheckEvery)
-	defer ticker.Stop()
+	period := cluster.TimingOf(s.config.ElectionTimeout).CheckEvery
 	wasLeaving := s.leaving()
 	for failed := 0; failed < 2; {
 		select {
-		case <-ticker.C:
+		case <-tick.Next(period):
 		case <-ctx.Done():
 			return
 		}

@@ -3,6 +3,8 @@ package peerport
 import (
 	"net"
 	"time"
+
+	"github.com/leasehold/leasehold/cluster/tick"
 )
 
 // unansweredLimit is how long the peer's kernel may leave data or probes of this node unanswered. The kernel's own
@@ -30,7 +32,7 @@ func (p *Port) watch(conn net.Conn) {
 		select { // all connections are checked at whole seconds, with one wake-up
 		case <-p.ctx.Done():
 			return
-		case <-time.After(time.Until(time.Now().Truncate(time.Second).Add(time.Second))):
+		case <-tick.Next(time.Second):
 		}
 		closeSilent(p.ctx, conn, unansweredLimit, func() {
 			p.config.Logger.Warn("closing a connection: the remote host does not respond", "address", conn.RemoteAddr(), "for", unansweredLimit)

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/raftnet"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 	"github.com/leasehold/leasehold/cluster/internal/vary"
+	"github.com/leasehold/leasehold/cluster/tick"
 )
 
 // snapshotEvery is the pause between two looks at the size of the log.
@@ -65,14 +66,13 @@ func (s *Snapshotter) Run(ctx context.Context, r *raft.Raft) {
 
 func (s *Snapshotter) run(ctx context.Context, take func() error) {
 	s.refresh()
-	ticker := time.NewTicker(vary.Constant(s.Vary, "snapshotEvery", snapshotEvery, snapshotEvery/30))
-	defer ticker.Stop()
+	period := vary.Constant(s.Vary, "snapshotEvery", snapshotEvery, snapshotEvery/30)
 	backoff, wait := 0, 0 // ticks
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-tick.Next(period):
 		}
 		if s.first.Load() == 0 || s.index.Load() < s.Disk.Covered() { // the log was empty, or the leader has sent a snapshot
 			s.refresh()

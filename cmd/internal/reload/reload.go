@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/leasehold/leasehold/cluster/tick"
 )
 
 // PollEvery is the time between two polls.
@@ -33,7 +35,7 @@ const (
 // While its files are in use, a part skips one poll in a row for every filesPerSkip files, but at most maxSkips.
 const (
 	filesPerSkip = 200
-	maxSkips     = 4
+	maxSkips     = 5
 )
 
 // Part is a set of files that are reloaded together or not at all.
@@ -104,12 +106,10 @@ func (r *Reloader) Add(config Part) error {
 
 // Run polls until ctx ends. It calls checked at the start and after each look at the files.
 func (r *Reloader) Run(ctx context.Context, checked func()) {
-	ticker := time.NewTicker(PollEvery)
-	defer ticker.Stop()
 	for {
 		checked()
 		select {
-		case <-ticker.C:
+		case <-tick.Next(PollEvery):
 			r.Poll()
 		case <-r.asked:
 			r.ReadNow()

@@ -157,14 +157,14 @@ func watchDirectory(t *testing.T, files int) *directory {
 
 func TestManyUnchangedFilesAreNeitherReadNorListedAtEachPoll(t *testing.T) {
 	d := watchDirectory(t, 1000)
-	for range 20 {
+	for range 24 {
 		d.Poll()
 	}
 	assert.Zero(t, d.reads)
 	assert.Equal(t, 4, d.looks)
 }
 
-func TestAChangeAmongManyFilesIsUsedWithinSixPollsAndNotSettledBefore(t *testing.T) {
+func TestAChangeAmongManyFilesIsUsedWithinSevenPollsAndNotSettledBefore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := watchDirectory(t, 1000)
 		// The replacement has the same size and time, as the files of a reproducible build do.
@@ -176,7 +176,7 @@ func TestAChangeAmongManyFilesIsUsedWithinSixPollsAndNotSettledBefore(t *testing
 		require.NoError(t, os.Rename(path+".new", path))
 		written := time.Now()
 
-		for range 6 {
+		for range 7 {
 			time.Sleep(PollEvery)
 			d.Poll()
 			assert.Equal(t, string(d.inUse[500].Data) == "two", d.Settled().After(written))

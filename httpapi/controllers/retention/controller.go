@@ -12,8 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/leasehold/leasehold/cluster/store"
+	"github.com/leasehold/leasehold/cluster/tick"
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/httpapi/controllers"
 	"github.com/leasehold/leasehold/httpapi/kinds/event"
 	"github.com/leasehold/leasehold/httpapi/wallclock"
 )
@@ -45,7 +45,7 @@ func (c *Controller) Run(ctx context.Context) error {
 			c.remove(ctx, expired(c.node.State(), wallclock.Now()))
 		}
 		c.remove(ctx, surplus(c.node.State()))
-		controllers.Pause(ctx, countEvery)
+		tick.Wait(ctx, countEvery)
 	}
 	return ctx.Err()
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leasehold/leasehold/cluster/tick"
 	"github.com/leasehold/leasehold/cmd/internal/dial"
 	"github.com/leasehold/leasehold/cmd/internal/process"
 	"github.com/leasehold/leasehold/cmd/internal/reload"
@@ -87,13 +88,11 @@ const certificateRecheckInterval = 5 * time.Second
 
 // recheckClientCertificates closes API connections whose client certificates are no longer valid or trusted, until ctx is canceled.
 func (ac *accessControl) recheckClientCertificates(ctx context.Context, clients *memory.Clients) {
-	ticker := time.NewTicker(certificateRecheckInterval)
-	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-tick.Next(certificateRecheckInterval):
 		}
 		if closed := clients.CloseIf(ac.authenticator.CertificateLost); closed > 0 {
 			ac.logger.Info("closed connections whose client certificates are revoked, expired or no longer trusted", "connections", closed)

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/tick"
 	"github.com/leasehold/leasehold/cmd/internal/admin"
 	"github.com/leasehold/leasehold/cmd/internal/expiry"
 	"github.com/leasehold/leasehold/cmd/internal/printable"
@@ -148,13 +149,11 @@ func (c *clientCertificates) expiring(now time.Time) []admin.ClientCertificate {
 }
 
 func (c *clientCertificates) run(ctx context.Context, node *cluster.Node) {
-	ticker := time.NewTicker(peerQueryInterval)
-	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-tick.Next(peerQueryInterval):
 			c.syncFromPeers(ctx, node.AskMembers)
 		}
 	}

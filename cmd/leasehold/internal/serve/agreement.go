@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/tick"
 	"github.com/leasehold/leasehold/cmd/internal/admin"
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
@@ -46,7 +47,7 @@ func (m *settingsMonitor) run(ctx context.Context, node *cluster.Node, own func(
 		m.refresh(ctx, node, own)
 		if ready { // so it knows the current members
 			m.updateMajorityKnown()
-			controllers.Pause(ctx, peerQueryInterval)
+			tick.Wait(ctx, peerQueryInterval)
 			continue
 		}
 		for next := time.Now().Add(peerQueryInterval); ctx.Err() == nil && node.Ready() != nil && time.Now().Before(next); {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/tick"
 )
 
 // electionNode is the subset of cluster.Node that electionObserver uses.
@@ -77,7 +78,7 @@ func (e *electionObserver) run(ctx context.Context) {
 			case <-ctx.Done():
 			case <-leaderChanged:
 			case <-e.wakeup:
-			case <-time.After(e.timing.ReadyEvery): // a new term can have the same leader
+			case <-tick.Next(e.timing.ReadyEvery): // a new term can have the same leader
 			}
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/tick"
 	"github.com/leasehold/leasehold/cmd/internal/certfile"
 	"github.com/leasehold/leasehold/cmd/internal/revocation"
-	"github.com/leasehold/leasehold/httpapi/controllers"
 )
 
 // maxListTimeout bounds the wait for a member's list. The wait starts at peerQueryTimeout, and doubles after each failure.
@@ -64,7 +64,7 @@ func newPeerRevocations(keeper *certfile.Keeper, node *cluster.Node, logger hclo
 // run exchanges until ctx is canceled. ready is cluster.Node.Ready.
 func (p *peerRevocations) run(ctx context.Context, ready func() error) {
 	for ctx.Err() == nil {
-		controllers.Pause(ctx, peerQueryInterval)
+		tick.Wait(ctx, peerQueryInterval)
 		p.exchange(ctx, ready() == nil)
 	}
 }

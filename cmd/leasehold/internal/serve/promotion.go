@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/leasehold/leasehold/cluster"
+	"github.com/leasehold/leasehold/cluster/tick"
 	"github.com/leasehold/leasehold/httpapi/controllers"
 )
 
@@ -20,7 +21,7 @@ const (
 // join would stop the cluster if it could already vote.
 func newPromotionTask(count int, node *cluster.Node, logger hclog.Logger) controllers.Task {
 	return taskFunc(func(ctx context.Context) {
-		for failing := false; ctx.Err() == nil; controllers.Pause(ctx, promotionEvery) {
+		for failing := false; ctx.Err() == nil; tick.Wait(ctx, promotionEvery) {
 			err := promoteResponding(ctx, count, node, logger)
 			if err != nil && !failing && ctx.Err() == nil {
 				logger.Warn("cannot promote the non-voters; retrying", "error", err)

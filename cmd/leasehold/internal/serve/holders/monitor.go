@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/leasehold/leasehold/cluster/tick"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/controllers"
 	"github.com/leasehold/leasehold/httpapi/wallclock"
@@ -95,7 +96,7 @@ func (m *Monitor) awaitWrite(ctx context.Context) {
 		select {
 		case <-more:
 		case <-ctx.Done():
-		case <-time.After(idleInterval):
+		case <-tick.Next(idleInterval):
 		}
 		m.quiet = time.Now()
 	}

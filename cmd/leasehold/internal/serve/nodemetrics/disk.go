@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/leasehold/leasehold/cluster/tick"
 )
 
 // measureDiskEvery is the pause between two measurements of a file system.
@@ -66,7 +68,7 @@ func (m *Disk) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(measureDiskEvery):
+		case <-tick.Next(measureDiskEvery):
 		}
 	}
 }
