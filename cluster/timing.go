@@ -17,7 +17,7 @@ type Timing struct {
 	// SlowCall is the duration above which an RPC between nodes counts as slow. By default it is just below TCP's retransmission timeout (200 ms), so
 	// that an RPC that loses a packet counts as slow.
 	SlowCall time.Duration
-	// ReadyEvery is the pause between a node's readiness checks. Each check is a read barrier, which succeeds only if a majority is reachable.
+	// ReadyEvery is the time between a node's readiness checks. Each check is a read barrier, which succeeds only if a majority is reachable.
 	ReadyEvery time.Duration
 	// ReadyFor is how long a node stays ready without contact with a majority. It is longer than a typical election, so that nodes stay ready during one.
 	ReadyFor time.Duration

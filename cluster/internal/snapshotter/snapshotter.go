@@ -14,7 +14,6 @@ import (
 	"github.com/leasehold/leasehold/cluster/internal/raftnet"
 	"github.com/leasehold/leasehold/cluster/internal/raftstore"
 	"github.com/leasehold/leasehold/cluster/internal/vary"
-	"github.com/leasehold/leasehold/cluster/tick"
 )
 
 // snapshotEvery is the pause between two looks at the size of the log.
@@ -66,13 +65,15 @@ func (s *Snapshotter) Run(ctx context.Context, r *raft.Raft) {
 
 func (s *Snapshotter) run(ctx context.Context, take func() error) {
 	s.refresh()
-	period := vary.Constant(s.Vary, "snapshotEvery", snapshotEvery, snapshotEvery/30)
+	// Not package tick: the nodes count the same bytes, and would all take their snapshots at the same instant.
+	ticker := time.NewTicker(vary.Constant(s.Vary, "snapshotEvery", snapshotEvery, snapshotEvery/30))
+	defer ticker.Stop()
 	backoff, wait := 0, 0 // ticks
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.Next(period):
+		case <-ticker.C:
 		}
 		if s.first.Load() == 0 || s.index.Load() < s.Disk.Covered() { // the log was empty, or the leader has sent a snapshot
 			s.refresh()

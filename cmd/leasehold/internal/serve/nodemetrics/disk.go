@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/cluster/tick"
 )
 
-// measureDiskEvery is the pause between two measurements of a file system.
+// measureDiskEvery is the time between two measurements of a file system.
 const measureDiskEvery = 2 * time.Second
 
 // Disk shows the space on the file system of one directory. It measures in the background, so that a mount that hangs does not
