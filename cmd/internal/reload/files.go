@@ -8,7 +8,8 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // File is the content of a file at one read.
@@ -26,11 +27,10 @@ func Fixed(paths ...string) func() ([]string, error) {
 type stamp []fileStamp
 
 type fileStamp struct {
-	path           string
-	mode           os.FileMode
-	size, modified int64
-	inode          uint64
-	user, group    uint32
+	path              string
+	inode             uint64
+	size              int64
+	modified, changed unix.Timespec // changed covers the mode and the owner, and cannot be set back
 }
 
 // stat returns the present stamp, or nil after an error.
@@ -41,12 +41,11 @@ func (p *part) stat() stamp {
 	}
 	all := make(stamp, len(paths))
 	for i, path := range paths {
-		info, err := os.Stat(path)
-		if err != nil {
+		var info unix.Stat_t
+		if unix.Stat(path, &info) != nil {
 			return nil
 		}
-		system := info.Sys().(*syscall.Stat_t)
-		all[i] = fileStamp{path, info.Mode(), info.Size(), info.ModTime().UnixNano(), system.Ino, system.Uid, system.Gid}
+		all[i] = fileStamp{path, info.Ino, info.Size, info.Mtim, info.Ctim}
 	}
 	return all
 }

@@ -177,7 +177,7 @@ func (r *Reloader) ReadNow() {
 	var refused []func()
 	for _, p := range r.parts {
 		files, found, err := p.read()
-		p.seen, p.age = found, 1
+		p.seen, p.age, p.stamp = found, 1, nil // the stamp belongs to an earlier read
 		if p.upToDate() {
 			r.logger.Info("files are unchanged", p.LogFields...)
 		} else if r.use(p, files, err) != nil {

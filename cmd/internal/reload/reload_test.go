@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 )
 
 // watched is a Reloader with one file, which holds "one" at first.
@@ -114,21 +115,47 @@ func TestRefusedContentIsTriedAgain(t *testing.T) {
 	assert.NoError(t, w.status().Fault)
 }
 
-func TestALargeFileIsReadSeldomUnlessItsSizeOrTimeChanges(t *testing.T) {
+func TestALargeFileIsReadSeldomUnlessItChanges(t *testing.T) {
 	w := watch(t)
 	w.write("a" + strings.Repeat(" ", largeBytes))
 	w.poll(2)
 	require.Equal(t, "a", w.inUse[:1])
 
-	w.write("b" + strings.Repeat(" ", largeBytes))
 	w.reads = 0
-	w.poll(rereadEvery + 1)
-	assert.Equal(t, "b", w.inUse[:1])
-	assert.Equal(t, 2, w.reads)
+	w.poll(rereadEvery)
+	assert.Equal(t, 1, w.reads)
 
-	w.write("cc" + strings.Repeat(" ", largeBytes))
+	// The file keeps its size and its modification time. Polls are a second apart, so the file system's clock advances between them.
+	for before := changeTime(t, w.path); changeTime(t, w.path) == before; {
+		w.write("b" + strings.Repeat(" ", largeBytes))
+	}
 	w.poll(2)
-	assert.Equal(t, "c", w.inUse[:1])
+	assert.Equal(t, "b", w.inUse[:1])
+}
+
+func changeTime(t *testing.T, path string) unix.Timespec {
+	var info unix.Stat_t
+	require.NoError(t, unix.Stat(path, &info))
+	return info.Ctim
+}
+
+func TestALargeFileIsRolledBackAfterReadNow(t *testing.T) {
+	w := watch(t)
+	for _, version := range []string{"a", "b"} {
+		require.NoError(t, os.WriteFile(w.path+version, []byte(version+strings.Repeat(" ", largeBytes)), 0o600))
+	}
+	link := func(version string) {
+		require.NoError(t, os.Remove(w.path))
+		require.NoError(t, os.Symlink(w.path+version, w.path))
+	}
+	link("a")
+	w.poll(2)
+	link("b")
+	w.ReadNow()
+	require.Equal(t, "b", w.inUse[:1])
+	link("a")
+	w.poll(2)
+	assert.Equal(t, "a", w.inUse[:1])
 }
 
 // directory is a Reloader with many files, which hold "one" at first.
