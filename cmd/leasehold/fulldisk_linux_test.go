@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -134,11 +135,16 @@ func TestANodeReportsFailingBackupsUntilOneSucceeds(t *testing.T) {
 func TestANodeWithoutSupervisorResumesAfterItsDiskWasFull(t *testing.T) {
 	skip.UnderRace(t)
 	n := startSmallNode(t)
+	startTime := regexp.MustCompile(`(?m)^process_start_time_seconds .*`)
+	firstStart := startTime.FindString(n.send("GET", "/metrics", ""))
 	n.fill(0)
 	n.await("waiting until the disk", "POST", smallLeases, newLeaseOf(200_000))
 	n.await("200 OK", "GET", "/livez", "")
 	require.NoError(t, os.Remove(n.ballast))
 	n.await("200 OK", "GET", smallLeases+"/held", "")
+	secondStart := startTime.FindString(n.send("GET", "/metrics", ""))
+	assert.NotEmpty(t, secondStart)
+	assert.NotEqual(t, firstStart, secondStart, "the alerts must see a restart in place")
 }
 
 func TestUnderSystemdANodeExitsWhenItsDiskIsFull(t *testing.T) {
