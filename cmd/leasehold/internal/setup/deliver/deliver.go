@@ -109,13 +109,14 @@ func (d *Delivery) Run(ctx context.Context) error {
 }
 
 // revokeMeanwhile gives the new revocations to the other hosts while one keeps the delivery waiting. ssh has no timeout for a host that has
-// died behind a ControlMaster, and that looks like a slow login.
+// died behind a ControlMaster, and that looks like a slow login. So does a user who compares a fingerprint. A second question about a host
+// key would take that user's answer, so a host with an unknown key waits for its turn.
 func (d *Delivery) revokeMeanwhile(ctx context.Context) {
 	for _, h := range d.Hosts {
 		if d.DryRun || h.busy || h.answered || ctx.Err() != nil {
 			continue
 		}
-		if h.check(ctx, d); h.report != nil && h.report.Revokes {
+		if h.checkEarly(ctx, d); h.report != nil && h.report.Revokes {
 			h.answer(ctx, d, answerRevoke)
 		}
 	}

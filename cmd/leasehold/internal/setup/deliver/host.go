@@ -38,14 +38,15 @@ type Host struct {
 
 	PendingAccess []string // set by the installation; see preview.Report
 
-	session   *session        // nil before the check
-	report    *preview.Report // nil if the host has not checked its bundle
-	err       error           // of scp, ssh or the commands on the host
-	keeps     bool            // the bundle stays on the host
-	busy      bool            // check or answer is waiting for it
-	answered  bool
-	revoked   bool // it has confirmed the new revocations
-	installed bool // it has confirmed the bundle
+	session      *session        // nil before the check
+	report       *preview.Report // nil if the host has not checked its bundle
+	err          error           // of scp, ssh or the commands on the host
+	keeps        bool            // the bundle stays on the host
+	busy         bool            // check or answer is waiting for it
+	knownKeyOnly bool            // ssh must not ask about the host's key
+	answered     bool
+	revoked      bool // it has confirmed the new revocations
+	installed    bool // it has confirmed the bundle
 }
 
 // Started reports whether a new node's host has confirmed its bundle, and has run After.
@@ -145,7 +146,7 @@ func (h *Host) check(ctx context.Context, d *Delivery) {
 		fmt.Fprintln(d.terminal.out, "checking", h.ID, "on", cmp.Or(h.Login, "this machine")) // a password prompt does not name its host
 	}
 	if h.Login != "" {
-		h.session = start(ctx, d, slices.Concat([]string{"scp"}, d.sshOptions(), []string{h.Bundle, h.Home})...)
+		h.session = start(ctx, d, slices.Concat([]string{"scp"}, h.sshOptions(d), []string{h.Bundle, h.Home})...)
 		h.err = h.session.finish(ctx, d.loginTimeout())
 		if h.err != nil {
 			return
@@ -170,11 +171,26 @@ func (h *Host) check(ctx context.Context, d *Delivery) {
 	}
 }
 
+// checkEarly is check while another host may have the terminal. ssh then fails instead of asking about a host key. Its exit code does
+// not tell that from other failures, so after any of them the host stays unchecked.
+func (h *Host) checkEarly(ctx context.Context, d *Delivery) {
+	if h.session != nil {
+		return
+	}
+	h.knownKeyOnly = d.terminal != nil
+	h.check(ctx, d)
+	if h.knownKeyOnly && h.exitCode() > 0 && !h.interrupted() && ctx.Err() == nil {
+		h.close()
+		h.session, h.err = nil, nil
+	}
+	h.knownKeyOnly = false
+}
+
 // open starts a session with a script that begins with prelude, and returns its first report.
 func (h *Host) open(ctx context.Context, d *Delivery, script string) (string, error) {
 	command := []string{"sh", "-c", script}
 	if h.Login != "" {
-		command = slices.Concat([]string{"ssh"}, d.sshOptions(), []string{"-T"})
+		command = slices.Concat([]string{"ssh"}, h.sshOptions(d), []string{"-T"})
 		if h.Sudo && d.terminal != nil { // sudo may ask for a password
 			command = append(command, "-tt", "-o", "EscapeChar=none")
 		}
@@ -187,9 +203,13 @@ func (h *Host) open(ctx context.Context, d *Delivery, script string) (string, er
 	return h.session.frame(ctx, checkLimit*d.Timeout)
 }
 
-func (d *Delivery) sshOptions() []string {
+func (h *Host) sshOptions(d *Delivery) []string {
 	seconds := max(1, int(d.Timeout.Seconds()))
-	return []string{"-o", fmt.Sprint("ConnectTimeout=", seconds), "-o", fmt.Sprint("ServerAliveInterval=", max(1, seconds/3)), "-o", "LogLevel=ERROR"}
+	options := []string{"-o", fmt.Sprint("ConnectTimeout=", seconds), "-o", fmt.Sprint("ServerAliveInterval=", max(1, seconds/3)), "-o", "LogLevel=ERROR"}
+	if h.knownKeyOnly {
+		options = append(options, "-o", "StrictHostKeyChecking=yes")
+	}
+	return options
 }
 
 func (d *Delivery) loginTimeout() time.Duration {

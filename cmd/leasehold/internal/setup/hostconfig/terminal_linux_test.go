@@ -58,6 +58,20 @@ func TestTerminalShowsOneNextStep(t *testing.T) {
 	assert.Equal(t, 1, strings.Count(out, "leasehold config deliver"), out)
 }
 
+func TestTerminalAsksAboutOneHostKeyAtATime(t *testing.T) {
+	skip.Slow(t)
+	s := newConnectedSite(t)
+	s.run("kubeconfig --user alice")
+	s.run("pki revoke --user alice")
+	// The user compares the key of a until c has the revocation. The key of b is unknown too.
+	s.add("a.ssh", `until grep -q alice c/etc/leasehold/revoked.txt; do sleep 0.05; done; touch a.known`)
+	s.add("b.ssh", `case $arguments in *StrictHostKeyChecking=yes*) exit 255;; esac; test -e a.known || touch overlapped`)
+	out, ok := s.onTerminal("leasehold config deliver --timeout 1s")
+	require.True(t, ok, out)
+	assert.NoFileExists(t, "overlapped")
+	assert.True(t, s.revokes("b", "alice"))
+}
+
 func TestTerminalAsksBeforeAnyoneLosesAPermission(t *testing.T) {
 	skip.Slow(t)
 	s := newConnectedSite(t)
