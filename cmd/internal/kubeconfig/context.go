@@ -44,6 +44,10 @@ type Context struct {
 // from an exec plugin, the plugin runs now: a person may have to sign in, which would use up the time of the first request.
 func (c *Config) Context(name string) (Context, error) {
 	name = cmp.Or(name, c.merged.CurrentContext)
+	if len(c.merged.Contexts) == 0 {
+		return Context{}, fmt.Errorf("%s has no contexts; name another kubeconfig with --kubeconfig. In a Pod, lock and leases use the service "+
+			"account only if KUBECONFIG is unset and ~/.kube/config does not exist", c.source)
+	}
 	if name == "" {
 		return Context{}, fmt.Errorf("%s has no current context; select one with --context", c.source)
 	}

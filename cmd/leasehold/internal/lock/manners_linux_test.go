@@ -45,6 +45,7 @@ func (s *scene) statuses() {
 
 func (s *scene) badInput() {
 	s.expect(`$L -- no-such-program`, 127, `cannot run "no-such-program"`)
+	s.expect(`$L -- 'echo a | cat'`, 127, `put sh -c before it`)
 	s.expect(`$L -- /etc/passwd`, 126, `permission denied`)
 	s.expect(`$L true`, 125, `NAME -- COMMAND`)
 	s.expect(`$L df -h`, 125, `NAME -- COMMAND`)

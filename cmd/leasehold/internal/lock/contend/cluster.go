@@ -363,11 +363,13 @@ func (c *Cluster) missing() *coordinationv1.Lease {
 	return &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: c.namespace, Name: c.name}}
 }
 
-// commonest returns a refusal if at least half of the addresses gave one, and else another of their errors.
+// commonest returns a refusal if at least half of the addresses gave one, and else another of their errors. Of those it prefers a
+// server's response: it names a lost quorum, while a refused connection says only that one node is down.
 func commonest(failures []error) error {
 	others := slices.DeleteFunc(slices.Clone(failures), refused)
 	if 2*len(others) > len(failures) {
-		return others[0]
+		responded := slices.IndexFunc(others, func(err error) bool { return apierrors.ReasonForError(err) != metav1.StatusReasonUnknown })
+		return others[max(responded, 0)]
 	}
 	return failures[slices.IndexFunc(failures, refused)]
 }

@@ -3,6 +3,7 @@ package contend
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -104,6 +105,12 @@ func TestClusterLeavesAnAddressThatGivesNoAnswerOfTheAPI(t *testing.T) {
 			assert.Equal(t, coordinationv1.LeaseSpec{}, lease.Spec)
 		})
 	}
+}
+
+func TestAReadReportsTheLostQuorumRatherThanANodeThatIsDown(t *testing.T) {
+	down, noQuorum := errors.New("connection refused"), fmt.Errorf("n3: %w", apierrors.NewServiceUnavailable("no quorum"))
+	assert.Equal(t, noQuorum, commonest([]error{down, down, noQuorum}))
+	assert.Equal(t, down, commonest([]error{apierrors.NewUnauthorized("another cluster"), down, down}))
 }
 
 func TestAReplacementMustReachTheSameLeaseAndBeAbleToUpdateIt(t *testing.T) {

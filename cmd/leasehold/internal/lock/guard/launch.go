@@ -58,6 +58,9 @@ func Find(program string) (string, error) {
 	for errors.Unwrap(err) != nil { // the wrappers repeat the name
 		err = errors.Unwrap(err)
 	}
+	if strings.ContainsAny(program, " \t\n") {
+		err = fmt.Errorf("%w; if this is a command line, put sh -c before it", err)
+	}
 	return "", runError{program, err}
 }
 
