@@ -3,6 +3,7 @@ package settings
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -119,7 +120,13 @@ func Source(flags *pflag.FlagSet, name string) string {
 	return ""
 }
 
+// leadingZero matches an integer that a flag would read as octal.
+var leadingZero = regexp.MustCompile(`^[+-]?0[0_]*[1-9]`)
+
 func set(flags *pflag.FlagSet, flag *pflag.Flag, value, source string) error {
+	if strings.HasPrefix(flag.Value.Type(), "int") && leadingZero.MatchString(value) {
+		return fmt.Errorf("%q would be read as an octal number: remove the leading zero", value)
+	}
 	err := flags.Set(flag.Name, value)
 	if err == nil {
 		return flags.SetAnnotation(flag.Name, sourceKey, []string{source})

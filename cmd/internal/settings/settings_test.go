@@ -116,6 +116,7 @@ func TestWhatCannotBeMeantIsRefusedWithItsLine(t *testing.T) {
 	for file, says := range map[string]string{
 		"text: a\n\nnumber: many\n":          `:3): "many" is not an integer`,
 		"number: 1.5":                        `:1): "1.5" is not an integer`,
+		"number: 030":                        `:1): "030" would be read as an octal number`,
 		"number: 256Mi":                      `:1): "256Mi" is not an integer`,
 		"number: 99999999999999999999":       `:1): 99999999999999999999 is out of range`,
 		"number: 1e99999999999":              `:1): `,

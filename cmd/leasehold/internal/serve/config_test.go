@@ -3,6 +3,7 @@ package serve
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -93,6 +94,16 @@ func TestValidateNamesEveryFault(t *testing.T) {
 		"--debug-listen", `--listen: "8443" is not host:port`,
 	} {
 		assert.ErrorContains(t, fault, part)
+	}
+}
+
+func TestAURLOrASwitchIsNoPathForBackupsOrTheAuditLog(t *testing.T) {
+	for _, flag := range []string{"backup-dir", "audit-log-path"} {
+		for value, rejected := range map[string]bool{"s3://bucket/leasehold": true, "off": true, "False": true, "true": true, "./off": false, "backups": false} {
+			config, err := parse(t, nil, nil, flag+": "+value)
+			require.NoError(t, err)
+			assert.Equal(t, rejected, strings.Contains(config.Validate().Error(), "must be a local path"), "%s: %s", flag, value)
+		}
 	}
 }
 

@@ -33,6 +33,12 @@ func (f *faults) required(flag, value string) {
 	}
 }
 
+func (f *faults) outputPath(flag, value string) {
+	if err := settings.CheckOutputPath(value); err != nil {
+		f.add(flag, "%w", err)
+	}
+}
+
 func (f *faults) address(flag, value string) {
 	if err := checkAddress(value); err != nil {
 		f.add(flag, "%w", err)
@@ -57,6 +63,8 @@ func (c *Config) Validate() error {
 	c.Authorization.validate(&found)
 	c.Etcd.validate(&found)
 	c.Move.validate(&c.Etcd, &found)
+	found.outputPath("backup-dir", c.BackupDir)
+	found.outputPath("audit-log-path", c.Audit.Path)
 	c.Audit.validate(found.add)
 	c.validateLog(&found)
 	c.Tracing.validate(&found)

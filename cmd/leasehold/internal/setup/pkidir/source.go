@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -128,9 +127,6 @@ func (d builder) applySource(node Node, files bundle.Files) error {
 // isCAFile reports whether a file in configDir has CAs that the nodes trust in addition to the cluster's own.
 func isCAFile(name string) bool { return name == "ca.crt" || name == "peer-ca.crt" }
 
-// notAPath matches a URL or a switch, which a node would take for the name of a local file.
-var notAPath = regexp.MustCompile(`(?i)://|^(true|false|yes|no|on|off|none)$`)
-
 // mergeSettings returns the default settings in files, overridden by those for all nodes and then by those for this one.
 func (d builder) mergeSettings(node Node, files bundle.Files, offered map[string]string) (*bundle.Settings, error) {
 	home := d.cluster.home(node)
@@ -156,8 +152,8 @@ func (d builder) mergeSettings(node Node, files bundle.Files, offered map[string
 		for key, file := range layer.Paths() {
 			switch file = path.Clean(file); {
 			case path.IsAbs(file):
-			case bundle.IsOutput(key) && notAPath.MatchString(layer.Value(key)):
-				return nil, fmt.Errorf("%s: %s: %q must be a local path; to turn the setting off, leave its value empty", origin, key, layer.Value(key))
+			case bundle.IsOutput(key) && settings.CheckOutputPath(layer.Value(key)) != nil:
+				return nil, fmt.Errorf("%s: %s: %w", origin, key, settings.CheckOutputPath(layer.Value(key)))
 			case bundle.IsOutput(key) && home.Packaged():
 				return nil, fmt.Errorf("%s: %s: %q must be an absolute path", origin, key, file)
 			case !bundle.IsOutput(key) && filepath.IsLocal(file) && !provides(offered, file) && files[home.Name(file)] == nil:
