@@ -44,7 +44,7 @@ func (r *reporter) judgeElements(e *entry) {
 	switch {
 	case added != nil && len(want) == 0 && (len(got) == 0 && slices.Contains(before, added[0]) || len(got) > 0 && got[0] == added[0]):
 		r.broke("A1", proof, "a write was applied twice: element %q was appended to %s a second time in %s", added[0], e.Key, e)
-	case len(want)+len(got) > 0 && e.certain():
+	case len(want)+len(got) > 0 && e.certain(), e.keepsUID() && len(want) > len(added): // an unplaced write can only add elements
 		r.broke("O3", proof, "appended elements were lost or changed: in %s, after the first %d elements, %s has %q instead of %q",
 			e, len(e.Elements)-len(got), e.Key, got[:min(3, len(got))], want[:min(3, len(want))])
 	}

@@ -12,27 +12,36 @@ import (
 // judgeStart sets w.start and judges the initial events. It returns the events after them, or false if those cannot be judged.
 func (w *watchCheck) judgeStart() ([]history.Arrival, bool) {
 	changes, asked := w.stream.Changes, w.stream.Request.RevisionNumber()
-	switch {
-	case w.stream.Request.Initial:
-		n := initialEnd(w.stream)
-		if n < 0 {
-			return nil, false // the stream ended before its initial events were complete
-		}
-		w.start = changes[n].Revision
-		return changes[n+1:], w.judgeInitial(changes[:n])
-	case asked > 0:
+	if asked > 0 && !w.stream.Request.Initial {
 		w.start = asked
 		resumed := len(changes) > 0 && changes[0].Type != "ERROR"
 		w.testedIf(resumed, "W6")
 		w.testedIf(resumed && w.knownBefore(w.stream.Invoked) < asked, "W9")
 		return changes, true
 	}
-	n, start := impliedStart(changes)
-	if n == len(changes) || changes[n].Type == "ERROR" {
-		return nil, false // it is unknown which revision the first events show, or whether they are complete
+	n, start, ok := initialState(w.stream)
+	if !ok {
+		return nil, false
 	}
 	w.start = start
-	return changes[n:], w.judgeInitial(changes[:n])
+	rest := changes[n:]
+	if w.stream.Request.Initial {
+		rest = rest[1:] // after the bookmark
+	}
+	return rest, w.judgeInitial(changes[:n])
+}
+
+// initialState returns how many events of a stream show its initial state, and the revision of that state. It returns false if the stream
+// has no initial events, or if it is unknown which revision they show or whether they are complete.
+func initialState(s *history.Stream) (n int, revision uint64, ok bool) {
+	if n := initialEnd(s); n >= 0 {
+		return n, s.Changes[n].Revision, true
+	}
+	if s.Request.Initial || s.Request.RevisionNumber() > 0 {
+		return 0, 0, false
+	}
+	n, revision = impliedStart(s.Changes)
+	return n, revision, n < len(s.Changes) && s.Changes[n].Type != "ERROR"
 }
 
 // initialEnd returns the index of the bookmark that ends the events of sendInitialEvents, or -1.
@@ -74,7 +83,7 @@ func (w *watchCheck) judgeInitial(changes []history.Arrival) bool {
 		return false
 	}
 	if known := w.knownBefore(s.Invoked); s.Request.Initial && s.Request.Revision == "" && known > w.start {
-		w.broke("W8", proof, "stale initial events: %s got the state at revision %d, but clients had seen the newer revision %d before the watch was requested (at %s)", w.name, w.start, known, seconds(s.Invoked))
+		w.broke("W8", proof.about(w.byRevision[known].Key), "stale initial events: %s got the state at revision %d, but clients had seen the newer revision %d before the watch was requested (at %s)", w.name, w.start, known, seconds(s.Invoked))
 		return false
 	}
 	shown := make(map[string]bool)

@@ -14,9 +14,12 @@ func Judge(h *history.History, options Options) Report {
 	options = options.withDefaults()
 	l, versions := buildLog(h, options)
 	report := Report{Results: []Result{versions}, Counts: counts(l)}
-	for _, judge := range []func(*log) Result{
-		judgeWrites, judgeLinearizability, judgeLists, judgeWatches, judgeAppends, judgeElections, judgeTenures, judgeCoordination, judgeHashes, judgeIdentities, judgeLiveness, judgeHeartbeats,
-	} {
+	for _, judge := range []func(*log) Result{judgeWrites, judgeLinearizability, judgeLists, judgeWatches, judgeAppends} {
+		report.Results = append(report.Results, judge(l))
+	}
+	report.Results = append(report.Results, judgeUncertain(l, reportedKeys(report.Results)))
+	reported := reportedKeys(report.Results)
+	for _, judge := range []func(*log) Result{judgeElections, judgeTenures, judgeCoordination, judgeHashes, judgeIdentities, judgeLiveness, judgeHeartbeats} {
 		report.Results = append(report.Results, judge(l))
 	}
 	if options.NodeLogs != nil {
@@ -24,10 +27,23 @@ func Judge(h *history.History, options Options) Report {
 	}
 	report.Results = append(report.Results, judgeValidity(l, report))
 	if options.LinearOperations > 0 {
-		report.Results = append(report.Results, judgeLinear(l, report.Results))
+		report.Results = append(report.Results, judgeLinear(l, reported))
 	}
 	report.Sum()
 	return report
+}
+
+// reportedKeys returns the keys of the objects with findings. D5 does not count, because it is ignored on a machine that was too busy.
+func reportedKeys(results []Result) map[string]bool {
+	reported := make(map[string]bool)
+	for _, result := range results {
+		for _, f := range result.Findings {
+			for _, key := range f.Keys {
+				reported[key] = reported[key] || f.Guarantee != "D5"
+			}
+		}
+	}
+	return reported
 }
 
 // Sum sets the verdict and the sentence from the results. Call it again after adding a result.
@@ -82,8 +98,6 @@ func gravity(f *Finding) int {
 		return 0
 	case "V2", "A1", "A2", "A3":
 		return 1
-	case "harness": // checkers can disagree about a history that is already known to be broken
-		return 3
 	}
 	return 2
 }

@@ -147,7 +147,11 @@ func (c *linearizability) stale(op *operation, missed *entry, guarantee, what st
 	if missed != c.known.entry {
 		what += ", which is older than " + missed.String()
 	}
-	c.missed(op, missed, guarantee, op.proof(c.known.line).and(missed), "stale read: %s; yet when the request was sent at %s, %s", what, seconds(op.Invoked), c.known)
+	proof := op.proof(c.known.line).and(missed)
+	if missed != nil {
+		proof = proof.about(missed.Key)
+	}
+	c.missed(op, missed, guarantee, proof, "stale read: %s; yet when the request was sent at %s, %s", what, seconds(op.Invoked), c.known)
 	c.reportDeposed(op)
 }
 

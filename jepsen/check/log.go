@@ -29,6 +29,10 @@ type log struct {
 
 	currentFound sync.Once // runs findCurrent, which only a history with gaps in its watches needs
 
+	// notBeyond and reached are sorted by revision and by time. findMilestones fills them when they are first needed.
+	notBeyond, reached []milestone
+	milestonesFound    sync.Once
+
 	undecided int   // number of writes whose outcome or revision is unknown
 	lastWrite int64 // when the last write was settled
 }
@@ -43,12 +47,15 @@ type operation struct {
 // object is all that is known about one key.
 type object struct {
 	key     string
-	entries []*entry // by revision
-	written bool     // operations of the history write it
-	elected bool     // it is a lease that electors hold
-	foreign bool     // it has writers, such as electors, whose writes are not in the history
-	// uncertainSince is when the first write was called whose outcome or revision is unknown, or history.Never.
-	uncertainSince int64
+	entries []*entry     // by revision
+	ops     []*operation // that name it, by the time of the call
+	written bool         // operations of the history write it
+	elected bool         // it is a lease that electors hold
+	foreign bool         // it has writers, such as electors, whose writes are not in the history
+	// unplaced are the writes whose outcome or revision is unknown, by the time of the call. The object is uncertain from the first on.
+	unplaced []*operation
+	// finalEntries has the last entry of each uid.
+	finalEntries map[string]*entry
 }
 
 // source is a set of ways in which an entry became known.
@@ -78,11 +85,35 @@ type entry struct {
 // exists reports whether the object exists after an entry.
 func (e *entry) exists() bool { return e != nil && !e.deleted }
 
-// certain reports whether the log has all changes of the object up to an entry.
-func (e *entry) certain() bool { return !e.object.uncertain(e.seen) }
+// certain reports whether no unplaced write can have taken effect between an entry and the one before it.
+func (e *entry) certain() bool {
+	if !e.object.uncertain(e.seen) {
+		return true
+	}
+	follows := func(op *operation) bool {
+		return op.F != history.Delete && op.Invoked < e.seen && position{last: e.prev}.accepts(op)
+	}
+	return e.keepsUID() && !e.object.foreign && !slices.ContainsFunc(e.object.unplaced, follows)
+}
+
+// keepsUID reports whether an entry has the uid of the version before it, so that the object was not deleted in between.
+func (e *entry) keepsUID() bool { return e.prev.exists() && e.UID != "" && e.UID == e.prev.UID }
 
 // uncertain reports whether a write whose outcome is unknown may have changed the object before a time.
-func (o *object) uncertain(before int64) bool { return o.uncertainSince < before }
+func (o *object) uncertain(before int64) bool {
+	return len(o.unplaced) > 0 && o.unplaced[0].Invoked < before
+}
+
+// mayBeModified reports whether an unplaced write other than a delete was called before a time.
+func (o *object) mayBeModified(before int64) bool {
+	return slices.ContainsFunc(o.unplaced, func(op *operation) bool { return op.F != history.Delete && op.Invoked < before })
+}
+
+// hasRevision reports whether one of the object's entries has a revision.
+func (o *object) hasRevision(revision uint64) bool {
+	e := o.at(revision)
+	return e != nil && e.Revision == revision
+}
 
 // at returns the object's last entry up to a revision, or nil.
 func (o *object) at(revision uint64) *entry {
@@ -106,6 +137,9 @@ func (l *log) index() {
 			e.prev.next = e
 		}
 		e.object.entries = append(e.object.entries, e)
+		if e.UID != "" {
+			e.object.finalEntries[e.UID] = e
+		}
 		l.entriesIn[namespaceOf(e.Key)] = append(l.entriesIn[namespaceOf(e.Key)], e)
 	}
 	l.entriesIn[""] = l.entries

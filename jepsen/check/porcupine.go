@@ -2,7 +2,6 @@ package check
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -12,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/jepsen/history"
 )
 
-// The second opinion comes from porcupine. It searches for an order of the operations on each object, and does not know the order of
-// revisions: a revision only names a version. It does not know uids either.
+// The second opinion comes from porcupine. It searches for an order of the writes and the linearizable reads of each object by itself.
+// It does not relate the revisions of different objects, so it cannot judge the changes that a watch delivers, or reads of earlier states.
 
 // Limits for one object that keep porcupine's search within memory and time.
 const (
@@ -21,140 +20,137 @@ const (
 	linearOperations = 1000
 )
 
-// unknownRevision names a version that no client saw.
-const unknownRevision = math.MaxUint64
+// partition is the part of a history that porcupine judges for one object. Each input is a *sighting, or the *operation of a write.
+type partition struct {
+	object *object
+	ops    []porcupine.Operation
+}
 
-// judgeLinear asks porcupine. If porcupine rejects an object and no other checker does, one of the two is wrong. That is a finding about
-// the harness.
-func judgeLinear(l *log, others []Result) Result {
+// judgeLinear asks porcupine. It adds no finding about an object that another checker has reported, because that one says more.
+func judgeLinear(l *log, reported map[string]bool) Result {
 	r := l.reporter("linear", "O1", "O2", "O3", "O4", "O5", "O7")
-	reported := func(key string) bool {
-		return slices.ContainsFunc(others, func(other Result) bool {
-			return other.More > 0 || slices.ContainsFunc(other.Findings, func(f Finding) bool { return slices.Contains(f.Keys, key) })
-		})
-	}
 	partitions := l.partitions(l.options.LinearOperations)
 	r.result.Note = strconv.Itoa(len(partitions)) + " objects"
-	for _, ops := range partitions {
-		first, verdict := ops[0].Input.(*operation), porcupine.Unknown
-		key := first.object.key
+	for _, p := range partitions {
+		key, verdict := p.object.key, porcupine.Unknown
 		if left := l.options.LinearTimeout - time.Since(r.begun); left > 0 {
-			verdict = porcupine.CheckOperationsTimeout(objectModel.ToModel(), ops, left)
+			verdict = porcupine.CheckOperationsTimeout(objectModel.ToModel(), p.ops, left)
 		}
 		switch {
 		case verdict == porcupine.Unknown:
-			r.note(Unknown, "linear", instant(l.h.End).about(key), "the porcupine linearizability checker timed out after %s while checking object %s (%d operations)", l.options.LinearTimeout, key, len(ops))
+			r.note(Unknown, "linear", instant(l.h.End).about(key), "the porcupine linearizability checker timed out after %s while checking object %s (%d operations)", l.options.LinearTimeout, key, len(p.ops))
 			return r.done()
-		case verdict == porcupine.Illegal && reported(key):
+		case verdict == porcupine.Illegal && reported[key]:
 			r.result.Verdict, r.result.Note = Broken, "the porcupine checker confirms that the operations on some objects are not linearizable"
 		case verdict == porcupine.Illegal:
-			r.broke("harness", instant(first.Invoked, first.Index).about(key),
-				"bug in the harness: its checkers disagree. Only the porcupine checker finds the history of %s (%d operations) not linearizable", key, len(ops))
+			r.broke("O5", instant(l.h.End, p.object.ops[0].Index).about(key), "the %d operations on %s are not linearizable: the porcupine checker finds no order that explains their responses", len(p.ops), key)
 		}
-		r.result.Checked += len(ops)
+		r.result.Checked += len(p.ops)
 	}
 	return r.done()
 }
 
-// objectModel is the model of one object. Its inputs are of type *operation.
 var objectModel = porcupine.NondeterministicModel{
-	Init: func() []any { return []any{state{}} },
-	Step: func(s, op, _ any) []any { return step(s.(state), op.(*operation)) },
-	Hash: func(s any) uint64 { return s.(state).revision },
+	Init: func() []any { return []any{position{}} },
+	Step: func(p, input, _ any) []any { return nextPositions(p.(position), input) },
+	Hash: func(p any) uint64 { return p.(position).lastRevision() },
 }
 
-// step returns the states that an operation may leave, or none if its answer is impossible in this state.
-func step(s state, op *operation) (next []any) {
-	switch {
-	case op.entry == nil && op.Outcome == history.Fail:
-		if claim(op)(s) {
-			next = append(next, s)
+// nextPositions returns the positions that an input may leave, or none if its answer is impossible at this position.
+func nextPositions(p position, input any) (next []any) {
+	if s, ok := input.(*sighting); ok {
+		if s.holds(p) {
+			next = append(next, p)
 		}
 		return next
-	case op.F == history.Get || op.Request.Same:
-		if s.revision == op.Version().Revision {
-			next = append(next, s)
+	}
+	op := input.(*operation)
+	if op.entry != nil {
+		if p.allows(op.entry) {
+			next = append(next, position{last: op.entry})
 		}
 		return next
-	case op.entry == nil && op.Outcome == history.Info:
-		next = append(next, s) // it may never have taken effect
 	}
-	switch {
-	case !s.accepts(op):
-		return next
-	case op.F == history.Delete:
-		return append(next, state{})
-	case op.entry == nil:
-		return append(next, state{revision: unknownRevision})
+	if op.Outcome == history.Info {
+		next = append(next, p) // it may never have taken effect
 	}
-	return append(next, state{revision: op.entry.Revision})
+	for _, to := range p.afterHidden(op) {
+		next = append(next, to)
+	}
+	return next
 }
 
-// partitions returns the operations that porcupine can judge, by object, and at most limit in all.
-func (l *log) partitions(limit int) (all [][]porcupine.Operation) {
-	byObject := make(map[*object][]*operation)
-	for _, op := range l.ops {
-		byObject[op.object] = append(byObject[op.object], op)
-	}
-	for _, first := range l.ops {
-		o, ops := first.object, byObject[first.object]
-		if o == nil || first != ops[0] || len(ops) > linearOperations || !l.options.own(o.key) || !fitsModel(o, ops) {
+// partitions returns the objects that porcupine can judge, with at most limit operations in all. Lists and initial events are included
+// for each object that stays within the limits with them.
+func (l *log) partitions(limit int) (all []partition) {
+	objects := slices.DeleteFunc(slices.Clone(l.objectsIn[""]), func(o *object) bool {
+		return len(o.ops) == 0 || len(o.ops) > linearOperations || !l.options.own(o.key) || !fitsModel(o)
+	})
+	slices.SortFunc(objects, func(a, b *object) int { return cmp.Compare(a.ops[0].Index, b.ops[0].Index) })
+	snapshots := l.snapshotSightings(objects)
+	for _, o := range objects {
+		ops := l.linearOperationsOf(o, snapshots[o])
+		if !searchable(ops) {
+			ops = l.linearOperationsOf(o, nil)
+		}
+		if len(ops) == 0 || !searchable(ops) {
 			continue
 		}
-		if partition := l.partition(ops); len(partition) > 0 {
-			if limit -= len(partition); limit < 0 {
-				break
-			}
-			all = append(all, partition)
+		if limit -= len(ops); limit < 0 {
+			break
 		}
+		all = append(all, partition{o, ops})
 	}
 	return all
 }
 
-// partition converts the operations on one object. It returns nil if more than linearClients were open at the same time.
-func (l *log) partition(ops []*operation) (partition []porcupine.Operation) {
+// linearOperationsOf converts the operations that show or may change the current state of an object. It sorts them by their calls.
+func (l *log) linearOperationsOf(o *object, snapshots []*sighting) (ops []porcupine.Operation) {
 	clients := make(map[string]int)
+	add := func(process string, input any, called, returned int64) {
+		if _, known := clients[process]; !known {
+			clients[process] = len(clients)
+		}
+		ops = append(ops, porcupine.Operation{ClientId: clients[process], Input: input, Call: called, Return: max(called, min(returned, l.h.End+1))})
+	}
+	for _, op := range o.ops {
+		switch s := sightingOf(op); {
+		case s != nil && s.current:
+			add(op.Process, s, s.from, s.to)
+		case op.entry != nil:
+			add(op.Process, op, op.Invoked, min(op.Returned, op.entry.seen))
+		case op.removed() || slices.Contains(o.unplaced, op):
+			add(op.Process, op, op.Invoked, op.Returned)
+		}
+	}
+	for _, s := range snapshots {
+		if s.current && s.op != nil {
+			add(s.op.Process, s, s.from, s.to)
+		} else if s.current {
+			add(s.stream.Process, s, s.from, s.to)
+		}
+	}
+	slices.SortStableFunc(ops, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
+	return ops
+}
+
+// searchable reports whether sorted operations are within the limits for one object.
+func searchable(ops []porcupine.Operation) bool {
 	var open []int64 // when the open operations return
 	for _, op := range ops {
-		if !constrainsState(op) {
-			continue
+		open = append(slices.DeleteFunc(open, func(t int64) bool { return t < op.Call }), op.Return)
+		if len(open) > linearClients {
+			return false
 		}
-		returned := min(op.Returned, l.h.End+1)
-		if op.entry != nil {
-			returned = max(op.Invoked, min(returned, op.entry.seen))
-		}
-		if open = append(slices.DeleteFunc(open, func(t int64) bool { return t < op.Invoked }), returned); len(open) > linearClients {
-			return nil
-		}
-		if _, known := clients[op.Process]; !known {
-			clients[op.Process] = len(clients)
-		}
-		partition = append(partition, porcupine.Operation{ClientId: clients[op.Process], Input: op, Call: op.Invoked, Return: returned})
 	}
-	return partition
+	return len(ops) <= linearOperations
 }
 
 // fitsModel reports whether the operations on an object explain all its changes, and each acknowledged write has its own revision.
-func fitsModel(o *object, ops []*operation) bool {
-	unexplained := func(e *entry) bool {
-		return e.writer == nil || e.writer.object != o || e.disputed || e.writer.F == history.Delete && !e.deleted
-	}
+func fitsModel(o *object) bool {
+	unexplained := func(e *entry) bool { return e.writer == nil || e.writer.object != o || e.disputed }
 	withoutEntry := func(op *operation) bool {
 		return op.Outcome == history.OK && history.Writes(op.F) && op.F != history.Delete && !op.Request.Same && op.entry == nil
 	}
-	return !o.foreign && !slices.ContainsFunc(o.entries, unexplained) && !slices.ContainsFunc(ops, withoutEntry)
-}
-
-// constrainsState reports whether an operation shows or may change the current state of its object.
-func constrainsState(op *operation) bool {
-	switch {
-	case op.F == history.List, op.F == history.Get && op.Request.Revision != "":
-		return false
-	case op.entry == nil && op.Outcome == history.Fail:
-		holds := claim(op) // a claim about the uid alone holds in each state of the model
-		return holds != nil && !(holds(state{}) && holds(state{revision: cmp.Or(op.Request.RevisionNumber(), unknownRevision)}))
-	case op.F == history.Get || op.Request.Same:
-		return op.Version() != nil && op.Version().Revision > 0
-	}
-	return op.entry != nil || op.Outcome == history.OK || op.object.uncertain(op.Invoked+1)
+	return !o.foreign && !slices.ContainsFunc(o.entries, unexplained) && !slices.ContainsFunc(o.ops, withoutEntry)
 }

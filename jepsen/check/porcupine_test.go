@@ -36,7 +36,7 @@ func TestTheSecondOpinionFindsAStaleReadByItself(t *testing.T) {
 	l, _ := buildLog(reads(t, true), Options{}.withDefaults())
 	result := judgeLinear(l, nil)
 	require.Len(t, result.Findings, 1)
-	assert.Equal(t, "harness", result.Findings[0].Guarantee, "nobody else found it, so the two disagree")
+	assert.Equal(t, "O5", result.Findings[0].Guarantee)
 
 	l, _ = buildLog(reads(t, false), Options{}.withDefaults())
 	result = judgeLinear(l, nil)
@@ -67,7 +67,7 @@ func TestCrowdsAreLeftOut(t *testing.T) {
 		l.h.Operations[i].Returned = 1000
 	}
 	for range linearClients {
-		l.ops = append(l.ops, l.ops[2])
+		l.objects["a/x"].ops = append(l.objects["a/x"].ops, l.ops[2])
 	}
 	assert.Empty(t, l.partitions(100), "more operations at once than it can search")
 }

@@ -28,9 +28,9 @@ func WriteTimeline(h *history.History, report Report, w io.Writer) error {
 		}
 	}
 	var shown [][]porcupine.Operation
-	for _, ops := range l.partitions(len(h.Operations)) {
-		if slices.Contains(wanted, ops[0].Input.(*operation).object.key) || len(wanted)+len(shown) == 0 {
-			shown = append(shown, ops)
+	for _, p := range l.partitions(l.options.LinearOperations) {
+		if slices.Contains(wanted, p.object.key) || len(wanted)+len(shown) == 0 {
+			shown = append(shown, p.ops)
 		}
 	}
 	labelled := objectModel
@@ -52,7 +52,14 @@ func WriteTimeline(h *history.History, report Report, w io.Writer) error {
 }
 
 func operationLabel(input, _ any) string {
-	op := input.(*operation)
+	op, isWrite := input.(*operation)
+	if !isWrite {
+		s := input.(*sighting)
+		if s.ofScope() {
+			return s.String()
+		}
+		op = s.op
+	}
 	result := op.outcome()
 	if op.entry != nil {
 		result = fmt.Sprint(op.entry.Revision)
@@ -62,12 +69,13 @@ func operationLabel(input, _ any) string {
 	return op.object.key + ": " + op.F + " " + result
 }
 
-func stateLabel(s any) string {
-	switch s.(state).revision {
+func stateLabel(p any) string {
+	revision := p.(position).state().revision
+	switch revision {
 	case 0:
 		return "absent"
 	case unknownRevision:
 		return "exists, revision unknown"
 	}
-	return fmt.Sprintf("revision %d", s.(state).revision)
+	return fmt.Sprintf("revision %d", revision)
 }

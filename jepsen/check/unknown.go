@@ -9,7 +9,7 @@ import (
 )
 
 // resolveUnknown decides about the writes that have no entry. A write that no client saw had no effect if the log is complete up to a
-// revision that the store still had when the write could no longer take effect. Otherwise its outcome stays unknown.
+// revision that the store still had when the write could no longer take effect. Otherwise it stays unplaced.
 func (b *logBuilder) resolveUnknown() {
 	until, final := b.endOfCoverage()
 	since := int64(history.Never) // by when the store had certainly reached the start of the watches that cover final
@@ -18,7 +18,7 @@ func (b *logBuilder) resolveUnknown() {
 	}
 	resolved := 0
 	for _, op := range b.ops {
-		unanswered, deleted := op.Outcome == history.Info, op.Outcome == history.OK && op.F == history.Delete
+		unanswered, deleted := op.Outcome == history.Info, op.removed()
 		harmless := op.Request.Same && (op.Outcome == history.OK || op.F == history.Patch || op.Request.UID != "") // it cannot create the object
 		if !history.Writes(op.F) || op.entry != nil || !b.options.own(op.Request.Key) || harmless || !unanswered && !deleted {
 			continue
@@ -37,7 +37,7 @@ func (b *logBuilder) resolveUnknown() {
 		default:
 			b.undecided++
 			if op.object != nil {
-				op.object.uncertainSince = min(op.object.uncertainSince, op.Invoked)
+				op.object.unplaced = append(op.object.unplaced, op)
 			}
 		}
 	}
@@ -61,18 +61,4 @@ func (l *log) endOfCoverage() (int64, uint64) {
 		}
 	}
 	return 0, 0
-}
-
-// firstReached returns the earliest time at which a client knew that the store had reached a revision.
-func (l *log) firstReached(revision uint64) int64 {
-	at := int64(history.Never)
-	if i := search(l.newest, func(e *entry) bool { return e.Revision >= revision }); i < len(l.newest) {
-		at = l.newest[i].seen
-	}
-	for _, op := range l.ops {
-		if op.Listed() && op.Answer.Revision >= revision {
-			at = min(at, op.Returned)
-		}
-	}
-	return at
 }

@@ -62,7 +62,7 @@ func buildLog(h *history.History, options Options) (*log, Result) {
 func (b *logBuilder) object(key string) *object {
 	o := b.objects[key]
 	if o == nil {
-		o = &object{key: key, uncertainSince: history.Never, elected: b.elected[key], foreign: b.elected[key] || hasAnyPrefix(key, b.options.Foreign)}
+		o = &object{key: key, finalEntries: make(map[string]*entry), elected: b.elected[key], foreign: b.elected[key] || hasAnyPrefix(key, b.options.Foreign)}
 		b.objects[key] = o
 	}
 	return o
@@ -73,6 +73,7 @@ func (b *logBuilder) addOperation(op *operation) {
 	b.ops = append(b.ops, op)
 	if key := op.Request.Key; key != namespaceOf(key) {
 		op.object = b.object(key)
+		op.object.ops = append(op.object.ops, op)
 		op.object.written = op.object.written || history.Writes(op.F)
 	}
 	if op.Answer != nil && op.Answer.Malformed != "" {
@@ -100,9 +101,9 @@ func (b *logBuilder) addAcks() {
 		if v == nil || v.Revision == 0 || !history.Writes(op.F) || op.Request.Same {
 			continue
 		}
-		deleted := op.F == history.Delete && len(v.Elements) == 0 // a delete of an object with finalizers only marks it
-		switch e := b.add(observation{Version: v, deleted: deleted, by: byAck, time: op.Returned, line: op.Index, op: op}); {
+		switch e := b.add(observation{Version: v, deleted: op.removed(), by: byAck, time: op.Returned, line: op.Index, op: op}); {
 		case e == nil:
+		case op.F == history.Delete && !op.removed() && e.writer != nil: // the object was already marked for deletion
 		case op.F == history.Delete:
 			e.setWriter(op)
 		case e.writer != op && !e.disputed:

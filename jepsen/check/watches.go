@@ -11,6 +11,10 @@ import (
 // the stream must have delivered each matching change once, in order, with the right type and content.
 func judgeWatches(l *log) Result {
 	r := l.reporter("watch", "W1", "W2", "W3", "W4", "W5", "W6", "W7", "W8", "W9", "W10", "D5")
+	var deletes []*operation // the unplaced ones that were acknowledged with a uid
+	for _, o := range l.objectsIn[""] {
+		deletes = append(deletes, slices.DeleteFunc(slices.Clone(o.unplaced), func(op *operation) bool { return op.removedUID() == "" })...)
+	}
 	for _, s := range l.h.Streams {
 		w := &watchCheck{reporter: r, stream: &s, scope: scopeOf(s.Request), name: describeWatch(&s)}
 		if s.Outcome == history.Fail && s.Answer != nil && s.Answer.Code == 410 {
@@ -21,7 +25,11 @@ func judgeWatches(l *log) Result {
 		if s.Outcome == history.OK {
 			r.tested("D5")
 			r.result.Checked += len(s.Changes)
+			findings := len(r.result.Findings)
 			w.judge()
+			if len(r.result.Findings) == findings { // otherwise the stream's range is in doubt
+				w.judgeDeletes(deletes)
+			}
 		}
 	}
 	return r.done()
@@ -153,6 +161,32 @@ func (w *watchCheck) advance(c history.Arrival, revision uint64) {
 // deleted in between, and the stream may have reported that deletion.
 func (w *watchCheck) mustDeliver(e *entry) bool {
 	return w.scope.group == "" || w.scope.matches(e) || w.scope.matches(e.prev) && e.certain()
+}
+
+// judgeDeletes judges that the stream delivered those of some unplaced deletes that were certainly in its range and its selection.
+func (w *watchCheck) judgeDeletes(deletes []*operation) {
+	if len(deletes) == 0 || w.last == 0 {
+		return
+	}
+	lastEvent := make(map[string]string) // its type, by uid
+	for _, c := range w.stream.Changes {
+		if c.Version != nil {
+			lastEvent[c.Version.UID] = c.Type
+		}
+	}
+	since, until := w.firstReached(w.start), w.notBeyondUntil(w.last)
+	for _, op := range deletes {
+		event, final := lastEvent[op.removedUID()], op.object.finalEntries[op.removedUID()]
+		if event == "DELETED" || op.Returned >= until || !w.scope.contains(op.object.key) {
+			continue
+		}
+		existedAfterStart := since < op.Invoked || final != nil && w.start <= final.Revision
+		selected := w.scope.group == "" || w.scope.matches(final) && !op.object.mayBeModified(op.Returned)
+		if event != "" || existedAfterStart && selected {
+			w.broke("W3", op.proof(w.stream.Index), "missing watch event: %s %s, but %s got no event for that deletion between revisions %d and %d",
+				op, op.outcome(), w.name, w.start, w.last)
+		}
+	}
 }
 
 // firstLine returns the history line of the stream's first event with a revision, or 0. A correct stream never needs the index behind it.

@@ -12,6 +12,7 @@ import (
 // world is a small perfect server with clients that act at random. Its history is legal by construction: each operation takes effect at one
 // moment between its call and its answer.
 type world struct {
+	habits
 	rng   *rand.Rand
 	now   int64
 	index int64
@@ -28,6 +29,17 @@ type world struct {
 	named   int
 }
 
+// habits are the settings of a world.
+type habits struct {
+	keys                                               []string
+	clientCount, fullWatches, otherWatches, finalLists int
+	// cutBefore and cutAfter are the percentages of writes that lose their connection before and after they take effect.
+	cutBefore, cutAfter int
+	oldGets             bool // some gets name a resourceVersion
+	// loses reports whether the server acknowledges a write without storing it. If it is not nil, the history need not be legal.
+	loses func(c *client) bool
+}
+
 // happened is one change and its time.
 type happened struct {
 	time          int64
@@ -36,12 +48,13 @@ type happened struct {
 }
 
 type client struct {
-	name   string
-	phase  int // 0 idle, 1 called, 2 done
-	event  history.Event
-	answer history.Event
-	pages  *history.Answer // the rest of a paged list
-	page   history.Request
+	name     string
+	phase    int // 0 idle, 1 called, 2 done
+	event    history.Event
+	answer   history.Event
+	pages    *history.Answer // the rest of a paged list
+	page     history.Request
+	mustHear bool // the answer is not cut
 }
 
 type streamer struct {
@@ -60,7 +73,10 @@ var worldKeys = []string{"a/k1", "a/k2", "a/k3", "b/k1", "b/k2"}
 var lasting = []string{"a/last", "b/last"}
 
 func newWorld(seed uint64) *world {
-	return &world{rng: rand.New(rand.NewPCG(seed, 99)), revision: 1000, current: make(map[string]history.Version), local: make(map[string]uint64)}
+	return &world{
+		habits: habits{keys: worldKeys, clientCount: 5, fullWatches: 3, otherWatches: 4, finalLists: 2, cutBefore: 5, cutAfter: 3},
+		rng:    rand.New(rand.NewPCG(seed, 99)), revision: 1000, current: make(map[string]history.Version), local: make(map[string]uint64),
+	}
 }
 
 func (w *world) line(e history.Event) {
@@ -76,13 +92,13 @@ func (w *world) chance(percent int) bool { return w.rng.IntN(100) < percent }
 
 // run writes a history of about so many steps. It ends like a real run: with a pause, final lists, and watches that catch up.
 func (w *world) run(steps int) []history.Event {
-	for i := range 5 {
+	for i := range w.clientCount {
 		w.clients = append(w.clients, &client{name: "c" + strconv.Itoa(i)})
 	}
-	for i := range 3 {
+	for i := range w.fullWatches {
 		w.streams = append(w.streams, &streamer{name: "full" + strconv.Itoa(i), full: true, node: "node-" + strconv.Itoa(i+1), in: history.Request{Revision: "1000", Bookmark: true}})
 	}
-	for i := range 4 {
+	for i := range w.otherWatches {
 		w.streams = append(w.streams, &streamer{name: "churn" + strconv.Itoa(i)})
 	}
 	for _, key := range lasting {
@@ -94,7 +110,9 @@ func (w *world) run(steps int) []history.Event {
 	for range steps {
 		switch w.rng.IntN(10) {
 		case 0, 1, 2:
-			w.stream(w.streams[w.rng.IntN(len(w.streams))])
+			if len(w.streams) > 0 {
+				w.stream(w.streams[w.rng.IntN(len(w.streams))])
+			}
 		case 3:
 			if len(w.lost) > 0 && w.chance(30) {
 				i := w.rng.IntN(len(w.lost))
@@ -111,7 +129,7 @@ func (w *world) run(steps int) []history.Event {
 		}
 	}
 	w.now += 30_000 * millisecond
-	for i := range 2 {
+	for i := range w.finalLists {
 		c := &client{name: "last" + strconv.Itoa(i)}
 		w.call(c, history.List, history.Request{})
 		w.effect(c)
@@ -139,10 +157,11 @@ func (w *world) step(c *client) {
 	case 0:
 		w.choose(c)
 	case 1:
-		if writing(c.event.F) && w.chance(5) {
+		if writing(c.event.F) && w.chance(w.cutBefore) {
 			w.line(history.Event{Process: c.name, Type: history.Info, Answer: &history.Answer{Error: "cut"}})
 			if w.chance(50) {
 				lost := *c
+				lost.phase = 0
 				w.lost = append(w.lost, &lost)
 			}
 			w.renew(c)
@@ -150,7 +169,7 @@ func (w *world) step(c *client) {
 		}
 		w.effect(c)
 	case 2:
-		if writing(c.event.F) && w.chance(3) {
+		if writing(c.event.F) && !c.mustHear && w.chance(w.cutAfter) {
 			w.line(history.Event{Process: c.name, Type: history.Info, Answer: &history.Answer{Error: "cut"}})
 			w.renew(c)
 			return
@@ -169,8 +188,9 @@ func writing(f string) bool { return f != history.Get && f != history.List }
 
 func (w *world) call(c *client, f string, in history.Request) {
 	c.event = history.Event{Process: c.name, Type: history.Invoke, F: f, Node: w.node(), Request: &in}
-	c.phase = 1
+	c.phase, c.mustHear = 1, false
 	w.line(c.event)
+	c.event.Index = w.index
 }
 
 func (w *world) choose(c *client) {
@@ -181,7 +201,7 @@ func (w *world) choose(c *client) {
 		w.call(c, history.List, in)
 		return
 	}
-	key := worldKeys[w.rng.IntN(len(worldKeys))]
+	key := w.keys[w.rng.IntN(len(w.keys))]
 	if w.chance(20) {
 		key = lasting[w.rng.IntN(len(lasting))]
 	}
@@ -189,6 +209,9 @@ func (w *world) choose(c *client) {
 	known := w.known(key)
 	groups := []string{"red", "blue"}
 	switch n := w.rng.IntN(100); {
+	case n < 5 && w.oldGets:
+		in.Revision = text(1001 + w.rng.Uint64N(w.revision-1000))
+		w.call(c, history.Get, in)
 	case n < 25:
 		w.call(c, history.Get, in)
 	case n < 35:
@@ -291,6 +314,7 @@ func within(in *history.Request, v *history.Version) bool {
 // effect makes a call take effect, and prepares its answer.
 func (w *world) effect(c *client) {
 	w.now++
+	awaited := c.phase == 1
 	c.phase = 2
 	in := c.event.Request
 	ok := func(a history.Answer) {
@@ -307,7 +331,13 @@ func (w *world) effect(c *client) {
 		return
 	}
 	v, there := w.current[in.Key]
-	wrong := there && (in.Revision != "" && in.Revision != text(v.Revision) || in.UID != "" && in.UID != v.UID)
+	if asked := in.RevisionNumber(); c.event.F == history.Get && asked > 0 {
+		old := w.state(asked+w.rng.Uint64N(w.revision-asked+1), in)
+		if there = len(old) > 0; there {
+			v = old[0]
+		}
+	}
+	wrong := there && c.event.F != history.Get && (in.Revision != "" && in.Revision != text(v.Revision) || in.UID != "" && in.UID != v.UID)
 	switch f := c.event.F; {
 	case f == history.Create && there:
 		fail(409, "AlreadyExists")
@@ -323,10 +353,9 @@ func (w *world) effect(c *client) {
 		ok(history.Answer{Version: &v})
 	case f == history.Delete:
 		w.revision++
-		delete(w.current, in.Key)
 		gone := v
 		gone.Revision = w.revision
-		w.changes = append(w.changes, happened{w.now, "DELETED", v, gone})
+		w.store(c, awaited, happened{w.now, "DELETED", v, gone})
 		ok(history.Answer{Version: &history.Version{Key: v.Key, UID: v.UID}})
 	default:
 		w.revision++
@@ -341,10 +370,23 @@ func (w *world) effect(c *client) {
 		if in.Append != "" {
 			next.Elements = append(slices.Clone(next.Elements), in.Append)
 		}
-		w.current[in.Key] = next
-		w.changes = append(w.changes, happened{w.now, kind, v, next})
+		w.store(c, awaited, happened{w.now, kind, v, next})
 		ok(history.Answer{Code: code, Version: &next})
 	}
+}
+
+// store makes a change, unless its client awaits the answer and the server loses it. The revision of a lost change is not used again.
+func (w *world) store(c *client, awaited bool, h happened) {
+	switch {
+	case awaited && w.loses != nil && w.loses(c):
+		c.mustHear = true
+		h = happened{time: h.time, kind: "DELETED", after: history.Version{Revision: h.after.Revision}} // of no object
+	case h.kind == "DELETED":
+		delete(w.current, h.after.Key)
+	default:
+		w.current[h.after.Key] = h.after
+	}
+	w.changes = append(w.changes, h)
 }
 
 func (w *world) listed(c *client, in *history.Request) history.Answer {

@@ -57,7 +57,7 @@ func (b *logBuilder) findDeleters() {
 	}
 	deletes := make(map[*object][]*operation)
 	for _, op := range b.ops {
-		if op.F != history.Delete || op.entry != nil {
+		if op.F != history.Delete || op.entry != nil || op.Outcome == history.OK && !op.removed() {
 			continue
 		}
 		if v := op.Version(); v != nil && byUID[v.UID] != nil {
@@ -84,7 +84,7 @@ func (b *logBuilder) inferDeleter(e *entry, deletes []*operation) {
 	var failed *operation
 	for _, op := range deletes {
 		switch {
-		case op.Invoked >= e.seen || op.entry != nil || differ(op.Request.UID, e.UID):
+		case op.Invoked >= e.seen || op.entry != nil || differ(op.Request.UID, e.UID) || differ(op.removedUID(), e.UID):
 		case op.Outcome == history.Fail:
 			failed = op
 		default:

@@ -44,7 +44,7 @@ func (r *reporter) judgePreconditions(e *entry) {
 	outdated := !op.onlyCreates() && before.uid != "" && before.uid == e.UID && (0 < demanded && demanded < before.revision || differ(op.Request.UID, e.UID))
 	switch {
 	case op.F == history.Delete && op.object != e.object:
-		r.broke("O4", op.proof().and(e.prev), "the wrong object was deleted: %s deleted %s", op, e.Key)
+		r.broke("O4", op.proof().and(e.prev).about(e.Key, op.Request.Key), "the wrong object was deleted: %s deleted %s", op, e.Key)
 	case !before.accepts(op) && (e.certain() || outdated):
 		r.broke(writeGuarantees[op.F], op.proof().and(e.prev), "a write should have been rejected: %s created revision %d although %s (the write's preconditions: resourceVersion %s, uid %s)",
 			op, e.Revision, describeState(e.prev), cmp.Or(op.Request.Revision, "none"), cmp.Or(op.Request.UID, "none"))

@@ -166,7 +166,7 @@ func (r *Results) ran(code string) bool {
 // doubt returns why the absence of a violation proves nothing, or "" if it does.
 func (r *Results) doubt() string {
 	for _, f := range r.Findings() {
-		if f.Verdict != check.Broken || f.Guarantee == "harness" {
+		if f.Verdict != check.Broken {
 			return f.Sentence
 		}
 	}

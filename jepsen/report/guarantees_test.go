@@ -138,7 +138,7 @@ func TestNothingHoldsWithoutProof(t *testing.T) {
 	r := summarize(h, verdict, Run{})
 	assert.Equal(t, notChecked, r.status("log"), "no log was read")
 
-	verdict.Results[0].Findings = []check.Finding{{Guarantee: "harness", Verdict: check.Broken, Sentence: "porcupine disagrees"}}
+	verdict.Results[0].Findings = []check.Finding{{Guarantee: "linear", Verdict: check.Unknown, Sentence: "porcupine timed out"}}
 	assert.Equal(t, notChecked, guarantee(t, summarize(h, verdict, Run{}), "Reads are linearizable").Status)
 
 	verdict = judged(h)

@@ -50,9 +50,7 @@ const mostOthers = 50
 func writePage(out io.Writer, dir string, h *history.History, results Results) error {
 	p := page{Results: results, Never: history.Never}
 	for _, c := range promises {
-		if status := results.status(c.Code); c.Code != "harness" || status == broken {
-			p.Checks = append(p.Checks, checkRow{c, status})
-		}
+		p.Checks = append(p.Checks, checkRow{c, results.status(c.Code)})
 	}
 	longest := int64(noticed)
 	for _, g := range results.Gaps {

@@ -68,6 +68,5 @@ var promises = [...]Promise{
 	{"C3", "a candidate is elected", "Once there has been no fault and no change to the candidates for 40 s, every Lease with candidates has a holder."},
 	{"C4", "no election of stopped candidates", "The server never elects a LeaseCandidate whose client stopped long ago. It never deletes a Lease that still has a candidate."},
 	{"I1", "one identity Lease for each node", "After the faults are healed, each running node holds and renews exactly one server identity Lease."},
-	{"harness", "checkers agree", "The harness's two linearizability checkers reach the same result."},
 	{"log", "no crashes", "No node panics or reports a data race. A node exits only because of an injected fault."},
 }
