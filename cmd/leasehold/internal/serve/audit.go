@@ -15,7 +15,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
-	"gopkg.in/natefinch/lumberjack.v2"
 	authenticationv1 "k8s.io/api/authentication/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/uuid"
@@ -60,11 +59,10 @@ func (c *AuditConfig) validate(fault func(flag, format string, args ...any)) {
 	}
 }
 
-// startAudit writes the audit log until stop is called. stop writes the pending events, for at most grace. After reopen the next
-// event goes to the file that is then at the path, as logrotate needs after a rename. Without a path, log is nil.
-func startAudit(ctx context.Context, config AuditConfig, grace time.Duration, logger hclog.Logger) (log *audit.Log, reopen, stop func(), err error) {
+// startAudit writes the audit log until stop is called. stop writes the pending events, for at most grace. Without a path, log is nil.
+func startAudit(ctx context.Context, config AuditConfig, grace time.Duration, logger hclog.Logger) (log *audit.Log, stop func(), err error) {
 	if config.Path == "" {
-		return nil, func() {}, func() {}, nil
+		return nil, func() {}, nil
 	}
 	var out io.WriteCloser = unclosed{os.Stdout}
 	if config.Path != "-" {
@@ -72,13 +70,12 @@ func startAudit(ctx context.Context, config AuditConfig, grace time.Duration, lo
 		if diskFull(err) {
 			logger.Error("the disk of the audit log is full; audit events are dropped until you free space", "path", config.Path, "error", err)
 		} else if err != nil {
-			return nil, nil, nil, fmt.Errorf("--audit-log-path: %w", err)
+			return nil, nil, fmt.Errorf("--audit-log-path: %w", err)
 		}
-		out = &lumberjack.Logger{Filename: config.Path, MaxSize: config.MaxSize, MaxBackups: config.MaxBackup, MaxAge: config.MaxAge}
+		out = newAuditFile(config)
 	}
 	log = audit.NewLog(out, logger.Named("audit"))
-	reopen = func() { _ = out.Close() } // the next event opens it; if Close fails, writing fails too
-	return log, reopen, process.StopWithin(process.Background(ctx, log.Run), grace, "audit log writer", logger), nil
+	return log, process.StopWithin(process.Background(ctx, log.Run), grace, "audit log writer", logger), nil
 }
 
 // prepareAudit makes the directory of path if it is missing, as kube-apiserver does, and returns an error unless path is a

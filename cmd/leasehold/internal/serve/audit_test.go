@@ -26,7 +26,7 @@ const auditPatience = 30 * time.Second
 // openAudit begins an audit log. record logs an event of about that size in bytes, and returns when it is in the file or dropped.
 func openAudit(t *testing.T, config AuditConfig, logger hclog.Logger) (record func(name string, size int), counts func() (events, dropped float64), stop func()) {
 	t.Helper()
-	log, _, stop, err := startAudit(t.Context(), config, auditPatience, logger)
+	log, stop, err := startAudit(t.Context(), config, auditPatience, logger)
 	require.NoError(t, err)
 	registry := prometheus.NewRegistry()
 	require.NoError(t, registry.Register(log))
@@ -168,7 +168,7 @@ func TestAnAuditLogThatCannotBeWrittenComesBack(t *testing.T) {
 
 func TestTheDirectoryOfAnAuditLogIsMade(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "var", "log")
-	_, _, stop, err := startAudit(t.Context(), AuditConfig{Path: filepath.Join(dir, "audit.log"), MaxSize: 1}, auditPatience, hclog.NewNullLogger())
+	_, stop, err := startAudit(t.Context(), AuditConfig{Path: filepath.Join(dir, "audit.log"), MaxSize: 1}, auditPatience, hclog.NewNullLogger())
 	require.NoError(t, err)
 	stop()
 	info, err := os.Stat(dir)
@@ -185,7 +185,7 @@ func TestAnAuditLogThatCannotBeIsRefusedAtTheStart(t *testing.T) {
 		filepath.Join(file, "log"): "not a directory",
 		"/dev/null":                "is not a regular file",
 	} {
-		_, _, _, err := startAudit(t.Context(), AuditConfig{Path: path, MaxSize: 1}, auditPatience, hclog.NewNullLogger())
+		_, _, err := startAudit(t.Context(), AuditConfig{Path: path, MaxSize: 1}, auditPatience, hclog.NewNullLogger())
 		require.ErrorContains(t, err, "--audit-log-path: ", path)
 		assert.ErrorContains(t, err, says, path)
 	}
@@ -208,29 +208,11 @@ func TestBoundsOfTheAuditLogAreChecked(t *testing.T) {
 	}
 }
 
-func TestAnAuditLogThatWasRenamedIsBegunAnewWhenAsked(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "audit.log")
-	log, reopen, stop, err := startAudit(t.Context(), AuditConfig{Path: path, MaxSize: 1}, auditPatience, hclog.NewNullLogger())
-	require.NoError(t, err)
-	record := func(name, file string) {
-		log.Record(&audit.Event{Level: "Metadata", ObjectRef: &audit.ObjectReference{Name: name}})
-		require.Eventually(t, func() bool { text, _ := os.ReadFile(file); return strings.Contains(string(text), name) }, auditPatience, time.Millisecond)
-	}
-	record("first", path)
-	require.NoError(t, os.Rename(path, path+".1"))
-	record("second", path+".1")
-	reopen()
-	record("third", path)
-	stop()
-	assert.Equal(t, []string{"first", "second"}, audited(t, path+".1"))
-	assert.Equal(t, []string{"third"}, audited(t, path))
-}
-
 func TestAnAuditLogIsNotAppendedToAnotherFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	for _, content := range []string{"token,alice,1", "\nnotes", `{"kind":"Pod"}`, "LEASEHOLD BACKUP 1\n" + eventStart, "\x00\x01"} {
 		require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
-		_, _, _, err := startAudit(t.Context(), AuditConfig{Path: path, MaxSize: 1}, auditPatience, hclog.NewNullLogger())
+		_, _, err := startAudit(t.Context(), AuditConfig{Path: path, MaxSize: 1}, auditPatience, hclog.NewNullLogger())
 		require.ErrorContains(t, err, "not an audit log", content)
 		after, err := os.ReadFile(path)
 		require.NoError(t, err)

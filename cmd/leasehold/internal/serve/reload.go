@@ -15,14 +15,13 @@ func loadReloadableFiles(config Config, logger hclog.Logger) (*certfile.Keeper, 
 	return keeper, who, errors.Join(certificates, rights)
 }
 
-// reloadNode returns a function that reloads all files that a node can reload without a restart, and reopens its audit log. The
+// reloadNode returns a function that reloads all files that a node can reload without a restart. The
 // certfile.Keeper and the accessControl log the result.
-func reloadNode(keeper *certfile.Keeper, who *accessControl, reopenAudit func(), logger hclog.Logger) func() {
+func reloadNode(keeper *certfile.Keeper, who *accessControl, logger hclog.Logger) func() {
 	return func() {
 		logger.Info("SIGHUP: reloading certificates, tokens, RBAC and authentication configuration; flag changes require a restart")
 		keeper.Reload()
 		who.files.Ask()
-		reopenAudit()
 	}
 }
 
