@@ -38,6 +38,11 @@ func NewMain(calls, bulk grpc.ClientConnInterface, prefix string) *Main {
 	return mainetcd.New(calls, bulk, cmp.Or(prefix, DefaultPrefix))
 }
 
+// SkipLearners returns a connection to an etcd that repeats a unary call if a learner rejects it. NewMain does so itself.
+func SkipLearners(conn grpc.ClientConnInterface) grpc.ClientConnInterface {
+	return mainetcd.SkipLearners(conn)
+}
+
 // Original returns a sealed object with the value that its seal contains, or nil if there is none.
 func Original(sealed *mvccpb.KeyValue) *mvccpb.KeyValue { return mainetcd.Original(sealed) }
 

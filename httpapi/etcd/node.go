@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/cluster"
 	"github.com/leasehold/leasehold/cluster/store"
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/etcd/internal/mainetcd"
 )
 
 // Node holds the methods of a cluster node that the package needs. *cluster.Node implements it, and states their contracts.
@@ -44,7 +45,7 @@ func etcdError(err error) error {
 		return rpctypes.ErrGRPCFutureRev
 	case errors.Is(err, cluster.ErrUnknownOutcome), errors.Is(err, context.DeadlineExceeded):
 		return rpctypes.ErrGRPCTimeout
-	case errors.Is(err, cluster.ErrUnavailable):
+	case errors.Is(err, cluster.ErrUnavailable), mainetcd.IsLearnerRejection(err): // another node may reach a voter of the main etcd
 		return errTryElsewhere
 	case errors.Is(err, cluster.ErrClosed):
 		return rpctypes.ErrGRPCStopped

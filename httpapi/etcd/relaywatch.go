@@ -34,7 +34,7 @@ const (
 type relayedStream struct {
 	relay
 	client pb.Watch_WatchServer
-	etcd   pb.Watch_WatchClient
+	etcd   *mainetcd.WatchStream
 	// refusals has an entry for each watch that etcd has yet to confirm: the response that ends it, or nil. etcd confirms them in order.
 	refusals chan *pb.WatchResponse
 	sent     atomic.Int64   // the revision of the last event that the client got

@@ -68,8 +68,9 @@ func openEtcd(f *etcdFlags) (*etcdClient, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--endpoints: %w", err)
 	}
+	conn := client.ActiveConnection()
 	return &etcdClient{
-		Closer: client, kv: pb.NewKVClient(client.ActiveConnection()), main: etcd.NewMain(client.ActiveConnection(), client.ActiveConnection(), f.prefix),
+		Closer: client, kv: pb.NewKVClient(etcd.SkipLearners(conn)), main: etcd.NewMain(conn, conn, f.prefix),
 		keys: etcd.NewKeyspace(f.prefix), prefix: strings.TrimSuffix(path.Join("/", cmp.Or(f.prefix, etcd.DefaultPrefix)), "/") + "/",
 		endpoints: strings.Join(f.endpoints, ","), timeout: f.timeout,
 	}, nil

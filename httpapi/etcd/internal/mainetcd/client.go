@@ -63,6 +63,7 @@ type Client struct {
 
 // New returns a Client for kube-apiserver's --etcd-prefix. Lists and watches use bulk, so that writes on calls do not queue behind them.
 func New(calls, bulk grpc.ClientConnInterface, prefix string) *Client {
+	calls, bulk = SkipLearners(calls), SkipLearners(bulk)
 	return &Client{calls: pb.NewKVClient(calls), bulk: pb.NewKVClient(bulk), watches: pb.NewWatchClient(bulk), prefix: prefix}
 }
 
@@ -121,12 +122,17 @@ func (c *Client) Pages(ctx context.Context, request *pb.RangeRequest, visit func
 }
 
 // Watch opens a stream of watches. It ends if its member of etcd loses the leader, where it would otherwise fall silent.
-func (c *Client) Watch(ctx context.Context) (pb.Watch_WatchClient, error) {
-	return c.watches.Watch(requireLeader(ctx), anySize)
+func (c *Client) Watch(ctx context.Context) (*WatchStream, error) {
+	open := func() (pb.Watch_WatchClient, error) { return c.watches.Watch(requireLeader(ctx), anySize) }
+	first, err := open()
+	if err != nil {
+		return nil, err
+	}
+	return &WatchStream{open: open, current: first}, nil
 }
 
 // WatchOne opens a stream with one watch, at the first member that confirms it in time. The stream ends with ctx.
-func (c *Client) WatchOne(ctx context.Context, create *pb.WatchCreateRequest) (stream pb.Watch_WatchClient, err error) {
+func (c *Client) WatchOne(ctx context.Context, create *pb.WatchCreateRequest) (stream *WatchStream, err error) {
 	for attempt := range maxMembers {
 		open, cancel := context.WithCancel(ctx)
 		late := time.AfterFunc(firstLook<<attempt, cancel)
@@ -140,7 +146,7 @@ func (c *Client) WatchOne(ctx context.Context, create *pb.WatchCreateRequest) (s
 	return nil, cmp.Or(err, context.DeadlineExceeded)
 }
 
-func (c *Client) watchOne(ctx context.Context, create *pb.WatchCreateRequest) (pb.Watch_WatchClient, error) {
+func (c *Client) watchOne(ctx context.Context, create *pb.WatchCreateRequest) (*WatchStream, error) {
 	stream, err := c.Watch(ctx)
 	if err != nil {
 		return nil, err

@@ -59,7 +59,7 @@ func (v *Mover) watch(ctx context.Context, resources []string, after int64, look
 }
 
 // receive passes on the events of a stream. etcd sends those of one revision in one response.
-func receive(ctx context.Context, stream pb.Watch_WatchClient, arrived chan<- []*mvccpb.Event, received *atomic.Int64) error {
+func receive(ctx context.Context, stream *mainetcd.WatchStream, arrived chan<- []*mvccpb.Event, received *atomic.Int64) error {
 	for {
 		response, err := stream.Recv()
 		switch {
