@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path"
 	"strings"
+	"unicode/utf8"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
@@ -19,6 +20,9 @@ type continueToken struct {
 
 	// Remaining is the remainingItemCount of a page of namespaces, or 0. It is not part of kube-apiserver's format.
 	Remaining int64 `json:"remaining,omitempty"`
+
+	// RawStart replaces Start if that is not valid UTF-8, which a JSON string cannot hold. Earlier releases accepted such keys.
+	RawStart []byte `json:"rawStart,omitempty"`
 }
 
 const (
@@ -40,6 +44,9 @@ func newContinueToken(after, namespace string, revision int64) continueToken {
 }
 
 func (c continueToken) encode() string {
+	if !utf8.ValidString(c.Start) {
+		c.RawStart = []byte(c.Start)
+	}
 	token, err := json.Marshal(c)
 	if err != nil {
 		panic(err) // marshaling strings and an integer cannot fail
@@ -60,6 +67,9 @@ func parseContinue(token, namespace string) (after string, revision int64, err e
 	c, err := decodeContinue(token)
 	if err != nil {
 		return "", 0, fmt.Errorf("continue key is not valid: %w", err)
+	}
+	if c.RawStart != nil {
+		c.Start = string(c.RawStart)
 	}
 	switch {
 	case c.Version != continueVersion:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -65,8 +66,8 @@ func (m *leaseMetrics) Collect(metrics chan<- prometheus.Metric) {
 	for desc, counts := range map[*prometheus.Desc]map[string]int{leasesDesc: stored, expiredDesc: expired} {
 		series := make(map[string]int)
 		for i, namespace := range largest {
-			if i < maxNamespaceSeries {
-				series[namespace] = counts[namespace]
+			if i < maxNamespaceSeries && utf8.ValidString(namespace) { // Prometheus rejects other labels
+				series[namespace] += counts[namespace]
 			} else {
 				series[otherNamespacesLabel] += counts[namespace]
 			}

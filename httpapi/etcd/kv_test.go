@@ -116,6 +116,7 @@ func TestRefusedTransactionsNameTheCauseAndWriteNothing(t *testing.T) {
 		{with(leaseValue("ns/a", "", func(l *coordinationv1.Lease) { l.UID = "other" })), "cannot change the uid"},
 		{with(leaseValue("ns/a", strings.Repeat("x", 2<<20))), "InvalidArgument desc = etcdserver: request is too large"},
 		{txn("/registry/pods/ns/a", 0, []byte("x")), "the same --etcd-prefix"},
+		{txn(leases+"bad\xff/a", 0, leaseValue("bad\xff/a", "")), "is not valid UTF-8"},
 		{txn(leases+"a", revision, nil), "NAMESPACE/NAME"},
 		{txn(leases+"ns/a", 0, nil), "Unimplemented"},
 		{edited(func(r *pb.TxnRequest) { r.Compare = nil }), "Unimplemented"},
@@ -150,4 +151,16 @@ func TestCompactionByAClientLeavesTheHistoryAlone(t *testing.T) {
 	w := c.watch(&pb.WatchCreateRequest{Key: []byte("compact_rev_key"), StartRevision: 1})
 	w.askProgress()
 	assert.False(t, w.next().Canceled, "the watch of the key never expires")
+}
+
+func TestAStoredKeyWithInvalidUTF8CanBeReadAndDeleted(t *testing.T) {
+	key := fsm.Key{Resource: "leases", Namespace: "bad\xff", Name: "a"}
+	node := newLoneNode(t, 10)
+	revision := node.apply(fsm.Command{Op: fsm.OpCreate, Key: key, UID: "uid", Object: []byte{0x0a, 0}}).Revision
+	c := serve(t, etcd.Config{}, node)
+	read, err := c.Range(t.Context(), &pb.RangeRequest{Key: []byte(leases + key.String())})
+	require.NoError(t, err)
+	assert.Len(t, read.Kvs, 1)
+	c.write(leases+key.String(), int64(revision), nil)
+	assert.Nil(t, node.State().Get(key))
 }
