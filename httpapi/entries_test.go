@@ -1,9 +1,7 @@
 package httpapi
 
 import (
-	"fmt"
 	"net/http"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -19,13 +17,7 @@ func TestSoManyEntriesAreRefused(t *testing.T) {
 	d := openDoor(t)
 	require.Equal(t, http.StatusCreated, d.do(t, http.MethodPost, leasesPath, `{"metadata":{"name":"a"}}`).StatusCode)
 	many := fieldmanager.MaxEntries + 1
-	list := func(form string) string {
-		entries := make([]string, many)
-		for i := range entries {
-			entries[i] = fmt.Sprintf(form, i)
-		}
-		return strings.Join(entries, ",")
-	}
+	list := func(format string) string { return repeated(format, many) }
 	for name, field := range map[string]string{
 		"labels":     `"labels":{` + list(`"k%d":"v"`) + `}`,
 		"finalizers": `"finalizers":[` + list(`"example.com/%d"`) + `]`,
@@ -42,7 +34,11 @@ func TestSoManyEntriesAreRefused(t *testing.T) {
 		} {
 			body := `{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{"name":"` + c.name + `",` + field + `}}`
 			answer := d.do(t, c.method, leasesPath+c.path, body, "Content-Type", c.contentType)
-			assert.Equal(t, http.StatusRequestEntityTooLarge, answer.StatusCode, "%s: %s %s as %s", name, c.method, c.path, c.contentType)
+			want := http.StatusRequestEntityTooLarge
+			if name == "managers" && c.contentType == "application/apply-patch+yaml" {
+				want = http.StatusBadRequest // an apply must have no managedFields at all
+			}
+			assert.Equal(t, want, answer.StatusCode, "%s: %s %s as %s", name, c.method, c.path, c.contentType)
 		}
 	}
 }

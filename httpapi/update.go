@@ -3,7 +3,6 @@ package httpapi
 import (
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/internal/decide"
-	"github.com/leasehold/leasehold/httpapi/internal/fieldmanager"
 )
 
 // update replaces an object, or creates it if it does not exist. A replacement must carry the resourceVersion that it is based on. If the object does not
@@ -21,9 +20,6 @@ func (s *server) update(q *request) (*response, error) {
 		return nil, err
 	}
 	if err := decide.Named(submitted, q.key.Name); err != nil {
-		return nil, err
-	}
-	if err := fieldmanager.Fits(submitted); err != nil {
 		return nil, err
 	}
 	attempt := 0

@@ -1,6 +1,9 @@
 package bound
 
-import "bytes"
+import (
+	"bytes"
+	"fmt"
+)
 
 // JSON returns ErrExceeded if a text is beyond a limit.
 func JSON(text []byte) error {
@@ -10,6 +13,19 @@ func JSON(text []byte) error {
 	var t tally
 	t.json(text)
 	return t.err
+}
+
+// Resendable returns ErrExceeded unless the JSON of an object stays within the limits of a body, with room for what renewals add.
+func Resendable(text []byte) error {
+	const spareValues, spareBytes = 1000, 16 << 10
+	if len(text) > MaxBytes-spareBytes {
+		return exceeded("the object must not have more than %d bytes as JSON", MaxBytes-spareBytes)
+	}
+	t := tally{values: spareValues, nested: 8 * spareBytes}
+	if t.json(text); t.err != nil {
+		return fmt.Errorf("the object with its managedFields and room for renewals: %w", t.err)
+	}
+	return nil
 }
 
 // IsSmall reports whether JSON or protobuf is too short to reach a limit. It spares renewals the count.

@@ -24,14 +24,24 @@ func (n *Next) Command(key fsm.Key, present *fsm.Object) (command fsm.Command, e
 	default:
 		command.UID, command.Expect = present.UID, fsm.Expect{Revision: present.Revision, UID: present.UID}
 	}
-	if n.Written != nil {
-		command.Object, err = encode(event.Stored(n.Written))
+	if n.Written == nil {
+		return command, nil
 	}
-	if n.Written != nil && present != nil {
-		_, version := storedas.Cut(present.Data)
-		command.Object = storedas.Add(command.Object, version)
+	if command.Object, err = n.storedForm(present); err != nil {
+		return command, err
 	}
+	err = n.keepRenewable(&command, present)
 	return command, err
+}
+
+// storedForm encodes n.Written, with the API version in which present is stored.
+func (n *Next) storedForm(present *fsm.Object) ([]byte, error) {
+	data, err := encode(event.Stored(n.Written))
+	if err != nil || present == nil {
+		return data, err
+	}
+	_, version := storedas.Cut(present.Data)
+	return storedas.Add(data, version), nil
 }
 
 // rewritable returns an error if a kube-apiserver stored present in a version that is not served here. Its fields may differ from those of

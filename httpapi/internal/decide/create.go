@@ -16,7 +16,7 @@ import (
 
 // Create turns a sent object into the first version of a stored one, or returns an error if it is invalid. It changes next.
 func (k *Kind) Create(next object.Object, by By) (Next, error) {
-	if err := fieldmanager.Fits(next); err != nil {
+	if err := fieldmanager.Fits(next, nil); err != nil {
 		return Next{}, err
 	}
 	warnings := object.DropDuplicateOwners(object.Meta(next), false)

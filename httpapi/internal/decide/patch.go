@@ -29,7 +29,7 @@ func (k *Kind) Patch(present *fsm.Object, change *Change, by By) (Next, error) {
 	if err != nil {
 		return Next{}, err
 	}
-	if err := fieldmanager.Fits(next); err != nil {
+	if err := fieldmanager.Fits(next, was); err != nil {
 		return Next{}, err
 	}
 	k.SetDefaults(next)
@@ -65,7 +65,7 @@ func (k *Kind) Apply(present *fsm.Object, key fsm.Key, sent *Configuration, by B
 	if err != nil {
 		return Next{}, err
 	}
-	if err := fieldmanager.Fits(next); err != nil {
+	if err := fieldmanager.AppliedFits(next, was); err != nil {
 		return Next{}, err
 	}
 	decided := Next{Op: fsm.OpCreate, Written: next}

@@ -42,17 +42,20 @@ func Spared(current *fsm.Object, command *fsm.Command) bool {
 	if len(command.Object)-len(current.Data) > 2*holderBytes { // more than all that weigh leaves out
 		return false
 	}
-	before, renewedBefore, ok := weigh(command.Key.Resource, current.Data)
+	before, renewedBefore, ok := weigh(command.Key.Resource, current.Data, withManagers)
 	if !ok {
 		return false
 	}
-	after, renewedAfter, ok := weigh(command.Key.Resource, command.Object)
+	after, renewedAfter, ok := weigh(command.Key.Resource, command.Object, withManagers)
 	return ok && (after <= before || after <= renewedBytes && !renewedAfter.Equal(renewedBefore))
 }
 
+// Whether weigh counts managedFields.
+const withManagers, withoutManagers = true, false
+
 // weigh returns the bytes of a stored object without the marks of its deletion, its times and counters, and up to holderBytes of what
 // else a takeover writes. It also returns the object's renewTime, and whether the object could be read.
-func weigh(resource string, data []byte) (weight int, renewed *metav1.MicroTime, ok bool) {
+func weigh(resource string, data []byte, managers bool) (weight int, renewed *metav1.MicroTime, ok bool) {
 	var o interface {
 		object.Object
 		Size() int
@@ -73,6 +76,9 @@ func weigh(resource string, data []byte) (weight int, renewed *metav1.MicroTime,
 	unknown := len(data) - o.Size() // fields of a newer kube-apiserver
 
 	meta := object.Meta(o)
+	if !managers {
+		meta.ManagedFields = nil
+	}
 	meta.DeletionTimestamp, meta.DeletionGracePeriodSeconds, meta.Generation = nil, nil, 0
 	for _, mark := range []string{metav1.FinalizerOrphanDependents, metav1.FinalizerDeleteDependents} {
 		if i := slices.Index(meta.Finalizers, mark); i >= 0 { // only once: validation allows duplicates

@@ -1,9 +1,11 @@
 package decide
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/leasehold/leasehold/fsm"
+	"github.com/leasehold/leasehold/httpapi/internal/fieldmanager"
 	"github.com/leasehold/leasehold/httpapi/kinds/object"
 )
 
@@ -14,6 +16,12 @@ func (k *Kind) Update(present *fsm.Object, next object.Object, by By) (Next, err
 	}
 	was, err := k.Open(present)
 	if err != nil {
+		return Next{}, err
+	}
+	if err := fieldmanager.Fits(next, was); err != nil {
+		if given := next.GetResourceVersion(); given != "" && given != was.GetResourceVersion() {
+			err = cmp.Or(k.madeFrom(next, present, was), err) // an earlier version may have had more managers, and a client retries a conflict
+		}
 		return Next{}, err
 	}
 	warnings := object.DropDuplicateOwners(object.Meta(next), false)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"sync"
 
@@ -34,7 +35,7 @@ func applyToText(kind object.Kind, patchType types.PatchType, current object.Obj
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := bound.JSON(patched); err != nil {
+	if err := bound.JSON(patched); err != nil && !changesOnlySpec(text, body, patched) {
 		return nil, nil, refuse(ErrTooManyOperations, "the patched object: "+err.Error())
 	}
 	patched = kind.TimesInJSON(patched)
@@ -44,6 +45,22 @@ func applyToText(kind object.Kind, patchType types.PatchType, current object.Obj
 	}
 	complaints, err = judge(append(own, complaints...), string(patched), fieldValidation)
 	return next, complaints, err
+}
+
+// changesOnlySpec reports whether a small patch has left the metadata as it was. Such a patch can renew a stored object that is beyond the
+// limits of a body, as one from the etcd port may be. Its result costs no more to decode than the object itself.
+func changesOnlySpec(text, body, patched []byte) bool {
+	if !bound.IsSmall(body) || len(patched) > len(text)+len(body) {
+		return false
+	}
+	var before, after struct{ Metadata json.RawMessage }
+	return json.Unmarshal(text, &before) == nil && json.Unmarshal(patched, &after) == nil && sameMembers(before.Metadata, after.Metadata)
+}
+
+// sameMembers compares two JSON objects. The library sorts the keys of each object that a patch names, and leaves the others alone.
+func sameMembers(a, b json.RawMessage) bool {
+	var first, second map[string]json.RawMessage
+	return json.Unmarshal(a, &first) == nil && json.Unmarshal(b, &second) == nil && reflect.DeepEqual(first, second)
 }
 
 // jsonPatchOp is one operation of a JSON patch. It only serves to find unknown keys. Errors for clients contain its name, which is
