@@ -6,9 +6,6 @@ import (
 	"io"
 	"net/http"
 	"time"
-
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
 // Extra is the endpoint of a path that is not part of the Kubernetes API. The path may have variables, such as {id}. Handlers read
@@ -46,11 +43,6 @@ func (e Extra) endpoint(info requestInfo, r *http.Request, vars map[string]strin
 
 // serveExtra serves an endpoint of Config.Extra, such as the administration API, and encodes the result of its handler.
 func serveExtra(handler func(r *http.Request) (any, error), q *request) (*response, error) {
-	// Reject cross-origin requests to prevent CSRF: a browser attaches its client certificate even to a form that another site submits. Kubernetes API
-	// paths omit this check, because it would reject proxies that forward an Origin header, and kube-apiserver accepts those.
-	if err := http.NewCrossOriginProtection().Check(q.http); err != nil {
-		return nil, apierrors.NewForbidden(schema.GroupResource{}, "", err)
-	}
 	result, err := handler(q.http)
 	if err != nil {
 		return nil, err

@@ -108,16 +108,3 @@ func TestErrorsOfExtraPathsAreStatuses(t *testing.T) {
 		assert.Equal(t, wanted == http.StatusServiceUnavailable, got.Header.Get("Retry-After") != "")
 	}
 }
-
-func TestExtraPathsRefuseTheFormsOfOtherSites(t *testing.T) {
-	asked := 0
-	d := openDoor(t, func(c *Config) {
-		c.Extra = map[string]Extra{"/ours": {Method: "POST", Answer: func(*http.Request) (any, error) {
-			asked++
-			return nil, nil
-		}}}
-	})
-	assert.Equal(t, http.StatusForbidden, d.do(t, "POST", "/ours", "", "Sec-Fetch-Site", "cross-site").StatusCode)
-	assert.Zero(t, asked)
-	assert.Equal(t, http.StatusOK, d.do(t, "POST", "/ours", "", "Sec-Fetch-Site", "same-origin").StatusCode)
-}

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/httpapi/audit"
 )
 
-// ServeHTTP runs the request pipeline: routing, authentication, impersonation, authorization, limits, the verb's handler and the response.
+// ServeHTTP runs the request pipeline: routing, authentication, the origin check, impersonation, authorization, limits, the verb's handler and the response.
 // Deferred calls recover from panics, and record the trace span, the metrics and the audit event.
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	growStack()
@@ -54,6 +54,9 @@ func (s *server) handle(q *request) (*response, error) {
 		return nil, err // an invalid query is reported even if authentication failed too
 	}
 	if err != nil {
+		return nil, err
+	}
+	if err := q.checkOrigin(); err != nil {
 		return nil, err
 	}
 	if err := s.admitConnection(q); err != nil {
