@@ -108,6 +108,10 @@ func (q *request) acquire(pool *share.Pool, ticket *share.Ticket, weight int64) 
 	// Over HTTP/2, the unread bodies of queued requests can fill the connection's flow-control window and block all other requests on it. So do not
 	// queue a write with a large unread body if its user already has a request in the queue. Setting claim.Alone makes the pool reject it instead.
 	claim.Alone = q.http.ProtoMajor == 2 && q.isWrite && !q.bodyRead && (q.http.ContentLength < 0 || q.http.ContentLength > share.Small)
+	if q.isWrite {
+		q.times.beginWait()
+		defer q.times.endWait()
+	}
 	err := pool.Take(q.context(), ticket, claim)
 	q.canceledInQueue = err != nil && q.context().Err() != nil
 	return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -17,11 +18,8 @@ import (
 // maxBody is the size limit for one request body, in bytes. Config.MaxBodyBytes, in contrast, limits the total for all requests.
 const maxBody = bound.MaxBytes
 
-// readBody reads the body of a write, and then waits for the capacity to process it.
+// readBody reads the body of a write.
 func (q *request) readBody() error {
-	if !q.isWrite {
-		return nil
-	}
 	if q.http.ContentLength > maxBody {
 		return errBodyTooLarge
 	}
@@ -32,13 +30,15 @@ func (q *request) readBody() error {
 		}
 	}
 	q.slot.Idle(slowSender{q})
+	start, waited := time.Now(), q.times.waited
 	err := q.readBodyBytes()
+	q.times.receiving = time.Since(start) - (q.times.waited - waited)
 	if stillHeld := q.slot.Busy(); !stillHeld || q.extra != nil && !q.extra.bodyMemory.Busy() {
 		// The client sent the body too slowly, so the read was aborted. An HTTP/1.1 connection cannot be reused after that.
 		if q.bodyRead = true; q.http.ProtoMajor == 1 {
 			q.out.Header()["Connection"] = connectionClose
 		}
-		return errTooManyRequests
+		return errSlowBody
 	}
 	var tooLarge *http.MaxBytesError
 	switch {
@@ -50,7 +50,7 @@ func (q *request) readBody() error {
 		return badRequest("failed to read the request body: %v", err)
 	}
 	q.bodyRead = true
-	return q.reserveForWrite(bodyWeight(q.body, q.http.Header.Get("Content-Type")))
+	return nil
 }
 
 // readBodyBytes reads the body into q.body. A body of unknown length reserves maxBody bytes of memory once it exceeds share.Small.

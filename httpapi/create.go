@@ -79,6 +79,11 @@ func (s *server) insert(q *request, dryRun bool, decision *decide.Next) (*respon
 	}
 	q.releaseSeat()
 	ctx, key := s.commandContext(q), q.kind.Key(next.GetNamespace(), next.GetName())
+	if err := s.lateness(q, true); err != nil {
+		return nil, err
+	}
+	q.times.beginWait()
+	defer q.times.endWait()
 	if dryRun {
 		state, err := store.Newest(ctx, s.store)
 		if err != nil {
@@ -117,6 +122,8 @@ func (s *server) admitCreate(q *request, next object.Object) error {
 	if q.kind.Global || !decide.Terminating(s.store.State(), next.GetNamespace()) {
 		return nil
 	}
+	q.times.beginWait()
+	defer q.times.endWait()
 	state, err := s.linearizableState()
 	if err != nil || !decide.Terminating(state, next.GetNamespace()) {
 		return err

@@ -61,6 +61,8 @@ func (s *server) deleteCollection(q *request) (*response, error) {
 		return nil, err
 	}
 	q.releaseSeat()
+	q.times.beginWait()
+	defer q.times.endWait()
 	var mayHaveDeleted atomic.Bool
 	workers, workerCtx := errgroup.WithContext(ctx)
 	workers.SetLimit(collectionWorkers)
@@ -82,13 +84,16 @@ func (s *server) deleteCollection(q *request) (*response, error) {
 			return err
 		})
 	}
-	if err := workers.Wait(); isNotApplied(err) && mayHaveDeleted.Load() {
+	err = workers.Wait()
+	switch {
+	case errors.Is(ctx.Err(), context.DeadlineExceeded): // the last deletion had little time, so its error says nothing about the cluster
+		return nil, errPastDeadline
+	case isNotApplied(err) && mayHaveDeleted.Load():
 		return nil, fmt.Errorf("%w: %v", cluster.ErrUnknownOutcome, err)
-	} else if err != nil {
+	case err != nil:
 		return nil, err
-	}
-	if err := ctx.Err(); err != nil {
-		return nil, err
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
 	}
 	return resp, nil
 }

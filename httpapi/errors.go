@@ -27,6 +27,7 @@ import (
 var (
 	errPanicked           = errors.New("this request caused an internal error; see the logs")
 	errTooManyRequests    = share.ErrRefused
+	errSlowBody           = fmt.Errorf("the request body arrived too slowly while other requests were waiting: %w", errTooManyRequests)
 	errTooManyWatches     = errors.New("too many watches, please try again later")
 	errTooManyConnections = errors.New("this node has too many connections for its memory, please try again later")
 	errLargeHeader        = errors.New("too many requests with large headers, please try again later")
@@ -46,6 +47,7 @@ func statusOf(err error) *metav1.Status {
 		unsupported  *media.UnsupportedTypeError
 		unacceptable *media.NotAcceptableError
 		conflict     *fieldmanager.Conflict
+		late         *lateError
 	)
 	switch {
 	case errors.As(err, &apiStatus):
@@ -100,6 +102,10 @@ func statusOf(err error) *metav1.Status {
 		return failureStatus(http.StatusTooManyRequests, metav1.StatusReasonTooManyRequests, err.Error(), retryAfter(10))
 	case errors.Is(err, cluster.ErrUnavailable), errors.Is(err, cluster.ErrClosed), errors.Is(err, auth.ErrUndecided):
 		return failureStatus(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, err.Error(), retryAfter(1))
+
+	// A retry would be as slow, so do not set Retry-After even if the write was not applied.
+	case errors.As(err, &late):
+		return failureStatus(http.StatusGatewayTimeout, metav1.StatusReasonTimeout, "Timeout: "+err.Error(), nil)
 
 	// The write may have been applied. Do not set Retry-After, because client-go would then repeat the write.
 	case errors.Is(err, cluster.ErrUnknownOutcome), errors.Is(err, errPastDeadline),

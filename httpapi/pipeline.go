@@ -76,9 +76,6 @@ func (s *server) handle(q *request) (*response, error) {
 	if err := q.acquireRequestSlot(); err != nil {
 		return nil, err
 	}
-	if err := q.readBody(); err != nil {
-		return nil, err
-	}
 	if q.verb == "watch" {
 		// Start a watch only on a ready node. A node that is not ready may be behind without knowing it, so the watch could miss new changes indefinitely.
 		if err := s.awaitReady(q); err != nil {
@@ -86,11 +83,30 @@ func (s *server) handle(q *request) (*response, error) {
 		}
 	}
 	if q.isWrite {
-		if err := s.checkQuorum(); err != nil {
-			return nil, err
-		}
+		return s.handleWrite(q)
 	}
 	return q.handler(q)
+}
+
+// handleWrite reads the body of a write, waits for the capacity to process it, and runs its handler.
+func (s *server) handleWrite(q *request) (*response, error) {
+	if err := q.readBody(); err != nil {
+		return nil, err
+	}
+	if err := s.lateness(q, true); err != nil {
+		return nil, err
+	}
+	if err := q.reserveForWrite(bodyWeight(q.body, q.http.Header.Get("Content-Type"))); err != nil {
+		return nil, err
+	}
+	if err := s.checkQuorum(); err != nil {
+		return nil, err
+	}
+	resp, err := q.handler(q)
+	if err != nil {
+		return nil, s.explainLateness(q, err)
+	}
+	return resp, nil
 }
 
 // recover responds with 500 if a handler panicked, so that one bad request does not affect the process or other requests.

@@ -100,9 +100,19 @@ func TestOneRequestTooManyIsToldToRetry(t *testing.T) {
 	assert.Equal(t, http.StatusNotFound, d.do(t, "GET", leasesPath+"/b", "").StatusCode, "the place is free again")
 }
 
+// suspendedNode commits a command, and returns only after the deadline.
+type suspendedNode struct{ *oneNode }
+
+func (n suspendedNode) Propose(ctx context.Context, command fsm.Command) (fsm.Result, error) {
+	defer func() { <-ctx.Done() }()
+	return n.oneNode.Propose(ctx, command)
+}
+
 // A suspended process misses its timers. So the deadline is checked again just before the header is written.
 func TestSuccessThatComesTooLateIsUnknown(t *testing.T) {
-	d := openDoor(t, func(c *Config) { c.Deadline = time.Nanosecond })
+	node := newOneNode(t)
+	d := openDoorAt(t, suspendedNode{node}, func(c *Config) { c.Deadline = 500 * time.Millisecond })
+	d.store = node
 	got := d.do(t, "POST", leasesPath, `{"metadata":{"name":"a"}}`)
 	assert.Equal(t, http.StatusGatewayTimeout, got.StatusCode, got.body)
 	assert.Contains(t, got.body, `"reason":"Timeout"`)

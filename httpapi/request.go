@@ -18,7 +18,7 @@ import (
 )
 
 // request is the parsed state of one HTTP request. A field marked "set by" does not change after that step of the pipeline. Handlers modify only auditInfo,
-// admission and warnings.
+// admission, times and warnings.
 type request struct {
 	http      *http.Request
 	out       *recordingWriter
@@ -31,6 +31,7 @@ type request struct {
 	query       url.Values
 	format      responseFormat // set by negotiate
 
+	times     writeTimes
 	auditInfo auditInfo
 	span      trace.Span // set by startSpan; nil unless the request is traced
 

@@ -74,7 +74,7 @@ func (s *server) respond(w *recordingWriter, q *request, resp *response) {
 		return
 	}
 	if s.pastDeadline(q) {
-		s.respondError(w, q, errPastDeadline)
+		s.respondError(w, q, s.explainLateness(q, errPastDeadline))
 		return
 	}
 	if resp.list != nil {

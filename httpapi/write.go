@@ -32,7 +32,10 @@ func (s *server) write(q *request, dryRun bool, decideNext func(current *fsm.Obj
 		limitErr error       // set once a concurrency or memory limit rejects the request, so that later attempts fail without queuing again
 		replaced *fsm.Object // the version of the object that the last attempt was based on
 	)
+	q.times.beginWait()
 	next, stored, err := s.commit(s.commandContext(q), q.key, dryRun, func(current *fsm.Object) (decide.Next, error) {
+		q.times.endWait()
+		defer q.times.beginWait()
 		if limitErr == nil {
 			limitErr = q.reserveForAttempt(current, proposed)
 		}
@@ -50,8 +53,12 @@ func (s *server) write(q *request, dryRun bool, decideNext func(current *fsm.Obj
 			// Check the response format now. If it failed only during rendering, the client would get an error for a committed write.
 			err = q.format.Check(false)
 		}
+		if err == nil {
+			err = s.lateness(q, true) // a command that is proposed without time to wait for it would have an unknown outcome
+		}
 		return next, err
 	})
+	q.times.endWait()
 	for _, warning := range next.Warnings {
 		q.warn(warning)
 	}

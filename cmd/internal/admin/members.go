@@ -59,14 +59,16 @@ func AddMemberPaths(extra map[string]httpapi.Extra, node keeper) {
 			return node.Members(ctx)
 		}),
 		Also: map[string]func(*http.Request) (any, error){
-			http.MethodPost: memberAnswer(node, func(ctx context.Context, r *http.Request) ([]cluster.MemberStatus, error) {
-				member, err := readNewMember(r)
+			http.MethodPost: func(r *http.Request) (any, error) {
+				member, err := readNewMember(r) // before the timeouts start, or a slow body would look like a lost quorum
 				if err != nil {
 					return nil, apierrors.NewBadRequest(err.Error())
 				}
 				r.SetPathValue("id", member.ID) // memberAnswer names it in errors
-				return node.AddMember(ctx, member.ID, member.PeerAddress, member.Nonvoter)
-			}),
+				return memberAnswer(node, func(ctx context.Context, _ *http.Request) ([]cluster.MemberStatus, error) {
+					return node.AddMember(ctx, member.ID, member.PeerAddress, member.Nonvoter)
+				})(r)
+			},
 		},
 	}
 	extra[memberPath] = httpapi.Extra{
