@@ -11,7 +11,7 @@ const writeEverything = `
 	cat >>/etc/leasehold/serve.yaml <<-END
 	audit-log-path: /var/log/leasehold/audit.log
 	audit-log-maxsize: 1
-	audit-log-maxbackup: 2
+	audit-log-maxbackup: 1
 	backup-interval: 1s
 	backup-retain: 1
 	snapshot-bytes: 1048576
@@ -23,7 +23,7 @@ const writeEverything = `
 const nodeClient = `
 	for part in certificate key; do sed -n "s/.*client-$part-data: //p" admin.kubeconfig | base64 -d >$part.pem; done
 	api() { path=$1; shift; curl -sS --cacert pki/ca.crt --cert certificate.pem --key key.pem "$@" "https://127.0.0.1:7443$path"; }
-	await() { timeout 60 sh -c "until $1; do sleep 0.1; done" || { echo "timed out: $1"; ls -lR /var/lib/leasehold* /var/log/leasehold; exit 1; }; }
+	await() { timeout 30 sh -c "until $1; do sleep 0.1; done" || { echo "timed out: $1"; ls -lR /var/lib/leasehold* /var/log/leasehold; exit 1; }; }
 	leases=/apis/coordination.k8s.io/v1/namespaces/default/leases
 `
 
@@ -37,15 +37,16 @@ func TestEveryFileIsWrittenInTheSandboxOfTheUnit(t *testing.T) {
 		run("systemctl start leasehold; " + awaitReady)
 		assert.Equal(t, run("systemctl show --value -p MainPID leasehold"), sh(t, "cat /var/lib/leasehold/pid"))
 
-		t.Log("snapshots, backups and the list of monitored Leases")
+		t.Log("snapshots, backups and the list of monitored Leases that were deleted")
 		sh(t, nodeClient+`
 			printf '{"metadata":{"generateName":"a","labels":{"leasehold/monitor":"holder"},"annotations":{"a":"%0200000d"}}}' 0 >lease
 			api "$leases?n=[1-12]" -f -H 'Content-Type: application/json' -d @lease >/dev/null
 			await 'ls /var/lib/leasehold/snapshots/*/state.bin'
-			await 'grep -q default /var/lib/leasehold/monitored*'
-			await 'find /var/lib/leasehold-backups -name "*.backup" -size +2000k | grep -q .'`)
+			await 'find /var/lib/leasehold-backups -name "*.backup" -size +2000k | grep -q .'
+			api $leases -f -X DELETE >/dev/null
+			await 'grep -qs default /var/lib/leasehold/.lost-labels'`)
 
-		t.Log("the audit log, through two rotations and then beyond the number of files to keep")
+		t.Log("the audit log, through a rotation, a second one that prunes, and a deletion")
 		assert.Equal(t, "1200", sh(t, nodeClient+`
 			padding=$(printf %01000d 0)
 			api "$leases/probe-[1-1200]?$padding" >/dev/null
