@@ -28,11 +28,11 @@ type lateError struct {
 }
 
 func (e *lateError) Error() string {
-	outcome := "may or may not have been"
+	outcome := "the change may or may not have been applied"
 	if e.notApplied {
-		outcome = "was not"
+		outcome = "the change was not applied"
 	}
-	return fmt.Sprintf("the change %s applied: %s took %v, and a write must complete within %v of its arrival",
+	return fmt.Sprintf("%s: %s took %v, and a write must complete within %v of its arrival",
 		outcome, e.cause, e.took.Round(time.Millisecond), e.deadline)
 }
 
