@@ -10,11 +10,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	coordinationv1 "k8s.io/api/coordination/v1"
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/leasehold/leasehold/fsm"
-	"github.com/leasehold/leasehold/httpapi/media"
 )
 
 // The etcd port of earlier releases accepted such keys.
@@ -55,16 +53,4 @@ func TestStoredKeysWithInvalidUTF8BreakNothing(t *testing.T) {
 		assert.Equal(t, http.StatusOK, d.do(t, "DELETE", path, "").StatusCode, path)
 	}
 	assert.Zero(t, d.store.State().Count("leases", "", ""))
-}
-
-// A core Event may have any name that is a path segment, and protobuf can carry any bytes.
-func TestAnEventWhoseNameIsInvalidUTF8IsRejected(t *testing.T) {
-	d := openDoor(t)
-	for name, code := range map[string]int{"good": http.StatusCreated, "bad\xff": http.StatusUnprocessableEntity} {
-		about := corev1.ObjectReference{APIVersion: "coordination.k8s.io/v1", Kind: "Lease", Namespace: "ns", Name: "a"}
-		data, err := (&corev1.Event{ObjectMeta: metav1.ObjectMeta{Name: name}, InvolvedObject: about}).Marshal()
-		require.NoError(t, err)
-		got := d.do(t, "POST", "/api/v1/namespaces/ns/events", string(media.AppendEnveloped(nil, "v1", "Event", data)), "Content-Type", "application/vnd.kubernetes.protobuf")
-		assert.Equal(t, code, got.StatusCode, got.body)
-	}
 }

@@ -2,12 +2,10 @@ package decide
 
 import (
 	"time"
-	"unicode/utf8"
 
 	"github.com/google/uuid"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
-	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/internal/fieldmanager"
@@ -36,9 +34,6 @@ func (k *Kind) Complete(next object.Object, now time.Time) error {
 	}
 	if found := k.ValidateCreate(next); len(found) > 0 {
 		return k.Invalid(next.GetName(), found)
-	}
-	if name := next.GetName(); !utf8.ValidString(name) { // the rule for a core Event's name allows any bytes
-		return k.Invalid(name, field.ErrorList{field.Invalid(field.NewPath("metadata", "name"), name, "must be valid UTF-8")})
 	}
 	return nil
 }
