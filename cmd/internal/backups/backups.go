@@ -53,6 +53,7 @@ type Schedule struct {
 	identify Identify
 	config   Config
 	logger   hclog.Logger
+	remove   func(path string) error // os.Remove, except in tests
 
 	cluster cluster.ClusterID // set by ready
 	judged  map[string]bool   // results of madeHere, by file
@@ -72,7 +73,7 @@ type Schedule struct {
 // New returns a Schedule. The caller runs it.
 func New(store Store, identify Identify, config Config, logger hclog.Logger) *Schedule {
 	return &Schedule{
-		store: store, identify: identify, config: config, logger: logger,
+		store: store, identify: identify, config: config, logger: logger, remove: os.Remove,
 		judged: make(map[string]bool),
 		success: prometheus.NewGauge(prometheus.GaugeOpts{Name: "leasehold_backup_last_success_timestamp_seconds",
 			Help: "When this node last saved a scheduled backup, as a Unix timestamp; 0 if it has saved none since it started."}),
@@ -151,7 +152,12 @@ func (b *Schedule) Run(ctx context.Context) {
 			due, err := b.due(time.Now())
 			switch {
 			case err == nil && due > 0 && now == base:
-				wait = due
+				if b.failure != nil { // the last attempt has saved its backup, but may have left old ones
+					err = b.prune(time.Now())
+				}
+				if err == nil {
+					wait = due
+				}
 			case err == nil:
 				if err = b.save(time.Now()); err == nil {
 					base = now
@@ -233,6 +239,11 @@ func (b *Schedule) save(now time.Time) error {
 	}
 	b.success.Set(float64(now.Unix()))
 	b.logger.Info("saved a backup", "file", name, "revision", manifest.Revision, "objects", manifest.Objects)
+	return b.prune(now)
+}
+
+// prune removes the oldest backups beyond retain.
+func (b *Schedule) prune(now time.Time) error {
 	all, err := b.kept(now)
 	if err != nil {
 		return err
@@ -240,7 +251,7 @@ func (b *Schedule) save(now time.Time) error {
 	all = slices.DeleteFunc(all, b.foreign)
 	var problems []error
 	for _, old := range all[:max(0, len(all)-b.config.Retain)] {
-		if err := os.Remove(filepath.Join(b.config.Dir, old.file)); !errors.Is(err, fs.ErrNotExist) { // an overlapping Save may be faster
+		if err := b.remove(filepath.Join(b.config.Dir, old.file)); !errors.Is(err, fs.ErrNotExist) { // an overlapping Save may be faster
 			problems = append(problems, err)
 		}
 	}

@@ -128,6 +128,27 @@ func TestABackupThatFailsKeepsTheOldOnesAndIsTriedAgain(t *testing.T) {
 	})
 }
 
+func TestAnOldBackupThatCannotBeRemovedIsAFailureUntilItIsGone(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		config := Config{Node: "n", Dir: dir, Interval: time.Hour, Retain: 1}
+		b := New(&shelf{machine: fsm.New(fsm.Options{})}, in("CLUSTER"), config, hclog.NewNullLogger())
+		permitted := time.Now().Add(90 * time.Minute)
+		b.remove = func(path string) error {
+			if time.Now().Before(permitted) {
+				return os.ErrPermission
+			}
+			return os.Remove(path)
+		}
+		go b.Run(t.Context())
+		time.Sleep(80 * time.Minute)
+		assert.ErrorIs(t, b.Failure(), os.ErrPermission)
+		time.Sleep(15 * time.Minute)
+		assert.NoError(t, b.Failure())
+		assert.Len(t, files(t, b), 1)
+	})
+}
+
 func TestAFailureNamesADanglingLink(t *testing.T) {
 	link := filepath.Join(t.TempDir(), "link")
 	require.NoError(t, os.Symlink("unmounted", link))
