@@ -120,8 +120,8 @@ func Source(flags *pflag.FlagSet, name string) string {
 	return ""
 }
 
-// leadingZero matches an integer that a flag would read as octal.
-var leadingZero = regexp.MustCompile(`^[+-]?0[0_]*[1-9]`)
+// leadingZero matches an integer that a flag would read as octal, and that has another value as a decimal number.
+var leadingZero = regexp.MustCompile(`^[+-]?0[0_]*[1-9]_*[0-9]`)
 
 func set(flags *pflag.FlagSet, flag *pflag.Flag, value, source string) error {
 	if strings.HasPrefix(flag.Value.Type(), "int") && leadingZero.MatchString(value) {

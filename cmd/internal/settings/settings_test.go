@@ -148,6 +148,12 @@ func TestWhatCannotBeMeantIsRefusedWithItsLine(t *testing.T) {
 	}
 }
 
+func TestALeadingZeroThatChangesNothingIsAccepted(t *testing.T) {
+	got, err := fill(t, nil, "number: 05")
+	require.NoError(t, err)
+	assert.EqualValues(t, 5, got.Number)
+}
+
 func TestAllFaultsAreToldAtOnce(t *testing.T) {
 	_, err := fill(t, map[string]string{"LEASEHOLD_NUMBER": "x", "LEASEHOLD_ON": "perhaps"}, "wait: soon\ntxet: a\n")
 	for _, says := range []string{`--number (LEASEHOLD_NUMBER): "x" is not an integer`, `--on (LEASEHOLD_ON): "perhaps"`, `:1): "soon"`, `:2: unknown key "txet"`} {
