@@ -86,7 +86,8 @@ func (log *changeLog) differ(current, next row) bool {
 	if log.json {
 		return !reflect.DeepEqual(current.record(), next.record())
 	}
-	return current.holder != next.holder || current.rank.state() != next.rank.state() || (current.rank == blocked) != (next.rank == blocked)
+	return current.holder != next.holder || current.state != next.state || current.rank.state() != next.rank.state() ||
+		(current.rank == blocked) != (next.rank == blocked)
 }
 
 func (log *changeLog) print(b *board, r row, gone bool) {

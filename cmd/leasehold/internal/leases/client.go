@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/cmd/internal/dial"
 	"github.com/leasehold/leasehold/cmd/internal/kubeconfig"
 	"github.com/leasehold/leasehold/cmd/internal/kubeflags"
+	"github.com/leasehold/leasehold/cmd/internal/leasestate"
 )
 
 const (
@@ -24,8 +25,6 @@ const (
 	readyTimeout   = time.Second
 	pageTimeout    = 20 * time.Second
 	pageSize       = "1000"
-	// clockTolerance is the largest difference between two clocks that is not corrected.
-	clockTolerance = 2 * time.Second
 )
 
 // client reads Leases from one cluster.
@@ -231,7 +230,7 @@ func (c *client) get(ctx context.Context, path string) (io.ReadCloser, error) {
 // clockAhead estimates how far a server's clock is ahead. It wrote date, in whole seconds, between sent and received.
 func clockAhead(date, sent, received time.Time) time.Duration {
 	date = date.Add(time.Second / 2)
-	if sent.Sub(date) <= clockTolerance && date.Sub(received) <= clockTolerance {
+	if sent.Sub(date) <= leasestate.ClockTolerance && date.Sub(received) <= leasestate.ClockTolerance {
 		return 0
 	}
 	return date.Sub(received)

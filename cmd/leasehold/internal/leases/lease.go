@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/internal/lastrun"
+	"github.com/leasehold/leasehold/cmd/internal/leasestate"
 	"github.com/leasehold/leasehold/cmd/internal/printable"
 	leaseapi "github.com/leasehold/leasehold/httpapi/kinds/lease"
 )
@@ -60,9 +61,8 @@ type lease struct {
 	unkillable           lastrun.Processes   // that the holder has failed to terminate
 	monitor              leaseapi.Monitoring // empty without the label
 
-	ahead time.Duration // how far the holder's clock is ahead of the server's
-	timed bool          // a renewal has shown the holder's clock
-	late  time.Time     // of the last renewal that came when the Lease was at risk
+	clock leasestate.Clock
+	late  time.Time // of the last renewal that came when the Lease was at risk
 }
 
 // uuidSuffix is what Kubernetes' components and controller-runtime add to the name of their host.
@@ -80,43 +80,35 @@ func (o object) lease() *lease {
 	}
 }
 
-// touched returns the time from which the Lease lasts, or zero. Some locks, such as k8slock's, write only acquireTime.
-func (l *lease) touched() time.Time {
-	if l.holder != "" && l.since.After(l.renewed) {
-		return l.since
+func (l *lease) version() leasestate.Version {
+	return leasestate.Version{
+		HasHolder: l.holder != "", Evicted: l.holder == leaseapi.Placeholder, Acquired: l.since, Renewed: l.renewed, Duration: l.duration,
 	}
-	return l.renewed
 }
 
 // succeed compares l with the previous version, which may be nil. If fresh, l was written just now and no version was missed.
 func (l *lease) succeed(previous *lease, now time.Time, fresh bool) {
-	sameHolder := previous != nil && previous.holder == l.holder
-	if sameHolder {
-		l.ahead, l.timed, l.late = previous.ahead, previous.timed, previous.late
+	if previous == nil {
+		previous = &lease{}
 	}
-	if l.touched().IsZero() {
+	before, next, sameHolder := previous.version(), l.version(), previous.holder == l.holder
+	l.clock = previous.clock.After(leasestate.Sighting{Previous: before, Next: next, SameHolder: sameHolder, Now: now, Fresh: fresh})
+	if !sameHolder {
 		return
 	}
-	renewal := fresh && previous != nil && l.touched().After(previous.touched())
-	l.timed = l.timed || renewal
-	// A renewal shows the holder's clock. Without one, only a time in the future is known to be wrong.
-	if ahead := l.touched().Sub(now); renewal || ahead > l.ahead {
-		l.ahead = ahead
-	}
-	if l.ahead.Abs() <= clockTolerance {
-		l.ahead = 0
-	}
-	if renewal && sameHolder && !previous.expires().IsZero() && l.touched().Sub(previous.touched()) > previous.duration/3*2 {
+	l.late = previous.late
+	if fresh && !before.End().IsZero() && next.Touched().Sub(before.Touched()) > before.Duration/3*2 {
 		l.late = now
 	}
 }
 
 // expires returns the end of the Lease by the server's clock, or zero if it has none.
 func (l *lease) expires() time.Time {
-	if l.holder == "" || l.touched().IsZero() || l.duration <= 0 {
-		return time.Time{}
+	end := l.version().End()
+	if end.IsZero() {
+		return end
 	}
-	return l.touched().Add(-l.ahead).Add(l.duration)
+	return end.Add(-l.clock.Ahead)
 }
 
 // rank is the condition of a Lease, in the order of the table.
@@ -125,7 +117,8 @@ type rank int
 const (
 	atRisk rank = iota
 	expired
-	blocked // held for processes that leasehold lock cannot terminate
+	blocked  // held for processes that leasehold lock cannot terminate
+	unproven // evicted, or renewed in the future
 	held
 	heartbeat // on time
 	free
@@ -135,7 +128,9 @@ const (
 
 // state returns the word for r in JSON.
 func (r rank) state() string {
-	return [ranks]string{atRisk: "atRisk", expired: "expired", blocked: "held", held: "held", heartbeat: "held", free: "free", longExpired: "expired"}[r]
+	return [ranks]string{
+		atRisk: "atRisk", expired: "expired", blocked: "held", unproven: "held", held: "held", heartbeat: "held", free: "free", longExpired: "expired",
+	}[r]
 }
 
 func (r rank) isExpired() bool { return r == expired || r == longExpired }
@@ -143,20 +138,23 @@ func (r rank) isExpired() bool { return r == expired || r == longExpired }
 // row is a Lease as judged at one time.
 type row struct {
 	*lease
-	rank rank
-	left time.Duration // until it expires, if it does
+	state leasestate.State
+	rank  rank
+	left  time.Duration // until it expires, if it does
 }
 
 func (l *lease) judge(now time.Time) row {
-	r := row{l, held, l.expires().Sub(now)}
+	r := row{l, l.version().State(l.clock, now), held, l.expires().Sub(now)}
 	switch {
-	case l.holder == "":
+	case r.state == leasestate.Free:
 		r.rank = free
-	case l.expires().IsZero():
-	case r.left <= -day:
+	case r.state == leasestate.Expired && r.left <= -day:
 		r.rank = longExpired
-	case r.left <= 0:
+	case r.state == leasestate.Expired:
 		r.rank = expired
+	case r.state != leasestate.Held:
+		r.rank = unproven
+	case l.expires().IsZero():
 	case r.runsOut() || now.Before(l.late.Add(time.Minute)):
 		r.rank = atRisk
 	case len(l.unkillable) > 0:
@@ -168,23 +166,23 @@ func (l *lease) judge(now time.Time) row {
 }
 
 // vacant reports whether the Lease has no valid holder.
-func (r row) vacant() bool { return r.rank == free || r.rank.isExpired() }
+func (r row) vacant() bool { return r.state.Vacant() }
 
 // outage reports whether the Lease is vacant although its label says that it must always have a holder.
 func (r row) outage() bool { return r.monitor == leaseapi.MonitorHolder && r.vacant() }
 
-// doubt returns why a Lease that counts as held may have no working holder, or "".
-func (r row) doubt() string {
+// doubt returns why a Lease that has not expired may have no working holder, or "".
+func (r row) doubt(now time.Time) string {
 	switch {
-	case r.vacant():
-	case r.holder == leaseapi.Placeholder:
+	case r.state == leasestate.Evicted:
 		return "was taken from its holder by a manual eviction; the former holder may still be running, so other clients wait until the Lease expires"
+	case r.vacant():
 	case r.expires().IsZero() && r.duration > 0:
 		return "has no renewal time, so it shows as held even if its holder has died; a waiting client takes it after its duration"
 	case r.expires().IsZero():
 		return "never expires, so it still shows as held even if its holder has died"
-	case !r.timed && r.ahead > r.duration:
-		return "has a renewal time " + span(r.ahead) + " in the future; check its holder's clock, or use --watch to see whether it is being renewed"
+	case r.state == leasestate.Unknown:
+		return "has a renewal time " + span(r.version().Touched().Sub(now)) + " in the future; check its holder's clock, or use --watch to see whether it is being renewed"
 	}
 	return ""
 }
@@ -198,12 +196,18 @@ func (r row) renewal(now time.Time) string {
 	case r.holder == "" && r.renewed.IsZero():
 		return "not held" // some clients clear the times when they release
 	case r.failed():
-		return "run FAILED " + span(now.Add(r.ahead).Sub(r.renewed)) + " ago"
+		return "run FAILED " + span(now.Add(r.clock.Ahead).Sub(r.renewed)) + " ago"
 	case r.stopped():
-		return "stopped " + span(now.Add(r.ahead).Sub(r.renewed)) + " ago"
+		return "stopped " + span(now.Add(r.clock.Ahead).Sub(r.renewed)) + " ago"
 	case r.holder == "":
-		return "released " + span(now.Add(r.ahead).Sub(r.renewed)) + " ago"
-	case r.touched().IsZero():
+		return "released " + span(now.Add(r.clock.Ahead).Sub(r.renewed)) + " ago"
+	case r.state == leasestate.Evicted && r.expires().IsZero():
+		return "evicted"
+	case r.state == leasestate.Evicted:
+		return "evicted, " + span(max(r.left, time.Second)) + " left"
+	case r.state == leasestate.Unknown:
+		return span(r.version().Touched().Sub(now)) + " in the future"
+	case r.version().Touched().IsZero():
 		return "never renewed"
 	case r.duration <= 0:
 		return "no time limit"
@@ -221,11 +225,12 @@ func (r row) renewal(now time.Time) string {
 
 // heldFor returns the cell HELD.
 func (r row) heldFor(now time.Time) string {
-	if r.rank == free || r.since.IsZero() {
+	// The placeholder keeps the acquireTime of the former holder.
+	if r.rank == free || r.since.IsZero() || r.version().Evicted || r.state == leasestate.Unknown {
 		return "-"
 	}
 	if r.rank.isExpired() {
 		now = r.expires()
 	}
-	return span(now.Add(r.ahead).Sub(r.since))
+	return span(now.Add(r.clock.Ahead).Sub(r.since))
 }

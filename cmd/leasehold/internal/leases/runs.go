@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/internal/lastrun"
+	"github.com/leasehold/leasehold/cmd/internal/leasestate"
 	"github.com/leasehold/leasehold/cmd/internal/printable"
 	leaseapi "github.com/leasehold/leasehold/httpapi/kinds/lease"
 )
@@ -14,31 +15,36 @@ import (
 const recentFailure = 10 * time.Minute
 
 // lastRunIsLatest reports whether the Lease has a record, and nobody has acquired it since.
-func (l *lease) lastRunIsLatest() bool {
-	return l.lastRun != nil && l.lastRun.Started.Time.Equal(l.since)
-}
+func (l *lease) lastRunIsLatest() bool { return l.version().IsLatest(l.lastRun) }
+
+func (r row) result() leasestate.Result { return r.version().LastResult(r.state, r.lastRun) }
 
 // failed reports whether the Lease was last released by a run that failed.
-func (r row) failed() bool { return r.holder == "" && r.lastRunIsLatest() && r.lastRun.Failed() }
+func (r row) failed() bool { return r.holder == "" && r.result() == leasestate.RunFailed }
 
 // stopped reports whether the Lease was last released by a run that was asked to stop.
 func (r row) stopped() bool {
-	return r.holder == "" && r.lastRunIsLatest() && r.lastRun.Stopped && !r.failed()
+	return r.holder == "" && r.result() == leasestate.RunStopped
 }
 
 // finished reports whether the Lease needs no holder, because it belongs to a job whose latest run succeeded.
 func (r row) finished() bool {
-	return r.holder == "" && r.lastRunIsLatest() && !r.failed() && !r.stopped() && !r.outage()
+	return r.holder == "" && r.result() == leasestate.RunSucceeded && !r.outage()
 }
 
 // restarted reports whether the Lease is held after a recent failure.
 func (r row) restarted(now time.Time) bool {
-	return !r.vacant() && r.lastRun != nil && r.lastRun.Failed() && now.Add(r.ahead).Sub(r.lastRun.Finished.Time).Abs() < recentFailure
+	return !r.vacant() && r.result() == leasestate.RunFailed && now.Add(r.clock.Ahead).Sub(r.lastRun.Finished.Time).Abs() < recentFailure
 }
 
-// lacksResult reports whether r is the Lease of a job whose last holder has gone without a record. Services record stops too.
+// isJob reports whether the Lease belongs to something that runs and ends. A service under leasehold lock records its runs too.
+func (l *lease) isJob() bool {
+	return l.lastRun != nil || l.once != "" || len(l.unkillable) > 0 || l.monitor == leaseapi.MonitorJob
+}
+
+// lacksResult reports whether r is the Lease of a job that was released without a record.
 func (r row) lacksResult() bool {
-	return (r.lastRun != nil && !r.lastRun.Stopped || r.once != "") && r.vacant() && !r.outage() && !r.lastRunIsLatest()
+	return r.isJob() && r.result() == leasestate.RunUnknown && !r.outage() && !r.version().Touched().IsZero()
 }
 
 // runVerdict returns the first line for a Lease that its last run has released.
@@ -80,8 +86,7 @@ func runs(rows []row) string {
 		fmt.Fprintf(&text, "%-16s%s\n", name+":", printable.Line(fmt.Sprintf(format, args...)))
 	}
 	for _, r := range rows {
-		recorded := r.lastRun != nil || r.once != "" || len(r.unkillable) > 0
-		if !recorded && r.monitor == "" {
+		if !r.isJob() && r.monitor == "" {
 			continue
 		}
 		if text.WriteString("\n"); len(rows) > 1 {
@@ -94,13 +99,15 @@ func runs(rows []row) string {
 			field("Once key", "%s", r.once)
 		}
 		switch {
-		case !recorded || r.since.IsZero() || r.lastRunIsLatest():
+		case !r.isJob() || r.since.IsZero() || r.lastRunIsLatest():
 		case r.holder == leaseapi.Placeholder:
 			field("Last run", "started %s, and was evicted from the Lease before it recorded a result", stamp(r.since))
 		case r.rank == free:
-			field("Last run", "released the Lease at %s, and recorded no result", stamp(r.renewed))
+			field("Last run", "recorded no result, and the Lease was released or cleared")
 		case r.rank.isExpired():
 			field("Last run", "started %s on %s, and stopped renewing the Lease before it recorded a result", stamp(r.since), r.shortHolder)
+		case r.state == leasestate.Unknown:
+			field("Last run", "started %s on %s, and may still be running", stamp(r.since), r.shortHolder)
 		default:
 			field("Running", "since %s on %s", stamp(r.since), r.shortHolder)
 		}

@@ -177,9 +177,9 @@ func TestAnOldResultNeverPassesForTheLatestRun(t *testing.T) {
 		want           string
 	}{
 		{record, "", -7200, `^healthy: the last run, 60m ago on host\\u009b1, succeeded\n(?s).*Last run: +succeeded\n  Host: +host\\u009b1\n`},
-		{record, "", -600, `^UNKNOWN(?s).*Last run: +released the Lease at 2026-01-02 11:55:00 UTC, and recorded no result\nEarlier run: +succeeded`},
-		{record, "host2", -600, `^UNKNOWN(?s).*Last run: +started .* on host2, and stopped renewing the Lease before it recorded a result\nEarlier run: +succeeded`},
-		{strings.Replace(record, "exitStatus", "other", 1), "", -7200, `recorded no result\n$`},
+		{record, "", -600, `^UNKNOWN(?s).*Last run: +recorded no result, and the Lease was released or cleared\nEarlier run: +succeeded`},
+		{record, "host2", -600, `^EXPIRED(?s).*Last run: +started .* on host2, and stopped renewing the Lease before it recorded a result\nEarlier run: +succeeded`},
+		{strings.Replace(record, "exitStatus", "other", 1), "", -7200, `Last run: +recorded no result.*\n$`},
 	} {
 		var o object
 		o.Metadata.Name, o.Metadata.Annotations.LastRun, o.Metadata.Annotations.Once = "job", c.record, "key"

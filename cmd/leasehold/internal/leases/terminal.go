@@ -38,7 +38,7 @@ func terminalOf(out io.Writer) terminal {
 
 func (t terminal) paint(text string, r rank) string {
 	switch {
-	case t.colour && (r == atRisk || r == blocked):
+	case t.colour && (r == atRisk || r == blocked || r == unproven):
 		return amber + text + plain
 	case t.colour && r == expired:
 		return red + text + plain

@@ -22,11 +22,11 @@ func verdict(b *board, rows []row) string {
 			outages = append(outages, r)
 		case r.failed():
 			failed++
-		case (named || r.monitor == leaseapi.MonitorJob) && r.vacant() && !r.finished():
+		case (named || r.monitor == leaseapi.MonitorJob) && r.vacant() && r.rank != unproven && !r.finished():
 			vacant = append(vacant, r)
 		case r.restarted(b.asOf):
 			restarted = append(restarted, r)
-		case (named || r.monitor == leaseapi.MonitorHolder) && r.doubt() != "":
+		case r.rank == unproven, (named || r.monitor == leaseapi.MonitorHolder) && r.doubt(b.asOf) != "":
 			doubtful = append(doubtful, r)
 		}
 		if r.rank == heartbeat || r.rank == held && !r.expires().IsZero() {
@@ -63,7 +63,7 @@ func verdict(b *board, rows []row) string {
 		return fmt.Sprintf("WARNING: %s is held, but its previous run failed %s ago on %s (exit status %d)%s", b.name(restarted[0]),
 			span(b.asOf.Sub(run.Finished.Time)), printable.Line(run.Host), run.ExitStatus, andMore(len(restarted)))
 	case len(doubtful) > 0:
-		return fmt.Sprintf("UNKNOWN: %s %s%s", b.name(doubtful[0]), doubtful[0].doubt(), andMore(len(doubtful)))
+		return fmt.Sprintf("UNKNOWN: %s %s%s", b.name(doubtful[0]), doubtful[0].doubt(b.asOf), andMore(len(doubtful)))
 	case b.filter.expired:
 		return fmt.Sprintf("healthy: %s expired, but more than a day ago", plural(len(rows), "lease"))
 	case onTime < len(rows):

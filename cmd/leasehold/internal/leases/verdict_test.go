@@ -66,9 +66,9 @@ func TestVerdictSaysWhenNobodyIsWorking(t *testing.T) {
 		"recovered":          {after(failure, -601, sample("a/x", "h", 0)), healthy, "", ""},
 		"rolling deployment": {after(stop, -1, sample("a/x", "h", 0)), healthy, "", ""},
 
-		"slightly ahead":  {sample("a/x", "h", 14), healthy, "", ""},
-		"far ahead":       {sample("a/x", "h", 7200), "^UNKNOWN: a/x has a renewal time 2h in the future", "", healthy},
-		"evicted":         {sample("a/x", "evicted", 0), "^UNKNOWN: a/x was taken from its holder", "", healthy},
+		"slightly ahead":  {sample("a/x", "h", 4), healthy, "", ""},
+		"far ahead":       {sample("a/x", "h", 7200), "^UNKNOWN: a/x has a renewal time 2h in the future", "", ""},
+		"evicted":         {sample("a/x", "evicted", 0), "^UNKNOWN: a/x was taken from its holder", "", ""},
 		"only a duration": {monitored(always, &lease{key: "a/x", holder: "h", duration: time.Minute}), "^UNKNOWN: a/x has no renewal time", "", ""},
 		"never renewed":   {monitored(always, &lease{key: "a/x", holder: "h"}), "^UNKNOWN: a/x never expires", "", ""},
 	} {
@@ -111,7 +111,7 @@ func TestTheMonitoringLabelIsShown(t *testing.T) {
 		`{"leasehold/monitor":""}`:      {"true", `must always have a holder \(label leasehold/monitor\)`},
 	} {
 		var o object
-		require.NoError(t, json.Unmarshal([]byte(`{"metadata":{"labels":`+labels+`},"spec":{"acquireTime":"2026-01-02T03:00:00Z"}}`), &o))
+		require.NoError(t, json.Unmarshal([]byte(`{"metadata":{"labels":`+labels+`},"spec":{}}`), &o))
 		b := boardOf(filter{name: "x"}, o.lease())
 		if line := jsonLine(b.rows()[0], false); want[0] == "" {
 			assert.NotContains(t, line+table(b, terminal{}), "onitor")
@@ -126,5 +126,6 @@ func TestThePlaceholderIsNotTakenForAHost(t *testing.T) {
 	for _, renewed := range []int{0, -60} {
 		b := boardOf(filter{name: "x"}, after(lastrun.Run{}, -30000, sample("a/x", "evicted", renewed)))
 		assert.Regexp(t, `\nLast run: +started [^,]* UTC, and was evicted from the Lease before it recorded a result\n`, table(b, terminal{}))
+		assert.Regexp(t, `\na/x +evicted +- `, table(b, terminal{}), "it has not held the Lease since the acquireTime")
 	}
 }

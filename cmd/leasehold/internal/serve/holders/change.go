@@ -6,13 +6,11 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/cmd/internal/lastrun"
+	"github.com/leasehold/leasehold/cmd/internal/leasestate"
 	"github.com/leasehold/leasehold/fsm"
 )
 
 const resource = "leases"
-
-// clockTolerance is how far a holder's clock may differ from the node's without being noticed, as in leasehold leases.
-const clockTolerance = 2 * time.Second
 
 // reason says what happened to the previous holder.
 type reason string
@@ -59,17 +57,18 @@ type observation struct {
 
 // changeOf reports whether a write is a change.
 func (o observation) changeOf(w *write) (change, bool) {
+	end, touched := w.previous.End(), w.next.Touched()
 	// Both timestamps are by the same clock, so its offset does not matter.
-	if bytes.Equal(w.previous.holder, w.next.holder) && (len(w.next.holder) == 0 || w.previous.valid(w.next.renewed)) {
+	if bytes.Equal(w.previous.holder, w.next.holder) && (end.IsZero() || !touched.After(end)) {
 		return change{}, false
 	}
 	c := change{write: *w, late: o.late}
-	if !w.next.renewed.Equal(w.previous.renewed) {
-		c.written = w.next.renewed
+	if !touched.Equal(w.previous.Touched()) {
+		c.written = touched
 	}
 	if c.reason = o.reasonOf(c); c.reason != acquired && c.reason != resumed {
 		last := open(w.Object)
-		if run := last.lastRun(); run != nil && run.Started.Time.Equal(w.previous.acquired) {
+		if run := last.lastRun(); w.previous.IsLatest(run) {
 			c.run = run
 		}
 	}
@@ -77,17 +76,25 @@ func (o observation) changeOf(w *write) (change, bool) {
 }
 
 func (o observation) reasonOf(c change) reason {
-	end := c.previous.end
 	switch {
-	case len(c.previous.holder) == 0:
+	case !c.previous.HasHolder:
 		return acquired
 	case c.Type == fsm.Deleted:
 		return deleted
-	case len(c.next.holder) == 0:
-		return released
 	case bytes.Equal(c.previous.holder, c.next.holder):
 		return resumed
-	case end.IsZero():
+	case c.next.HasHolder:
+		return o.reasonOfTakeover(c)
+	case c.written.IsZero() && o.reasonOfTakeover(c) == expired: // such as a patch that clears a dead holder
+		return expired
+	}
+	return released
+}
+
+// reasonOfTakeover decides whether the previous holder had expired. endingOf in httpapi/ui/page/ending.js does that for the web UI.
+func (o observation) reasonOfTakeover(c change) reason {
+	end := c.previous.End()
+	if end.IsZero() {
 		return replaced
 	}
 	age, measured := o.applied.age(c.Previous.Revision)
@@ -96,9 +103,9 @@ func (o observation) reasonOf(c change) reason {
 		at = c.written
 	}
 	switch {
-	case !o.late && age+applyLag >= end.Sub(c.previous.renewed): // even if the holder's clock is ahead
+	case !o.late && age+applyLag >= c.previous.Duration: // even if the holder's clock is ahead
 		return expired
-	case end.Sub(at) > clockTolerance, at.Before(end) && measured && !o.late:
+	case end.Sub(at) > leasestate.ClockTolerance, at.Before(end) && measured && !o.late:
 		return replaced
 	case at.Before(end), o.late && c.written.IsZero():
 		return unknown
@@ -133,25 +140,4 @@ func (t *timeline) add(next sample) {
 func (t *timeline) age(revision uint64) (_ time.Duration, measured bool) {
 	i := sort.Search(len(t.samples), func(i int) bool { return t.samples[i].revision >= revision })
 	return time.Since(t.samples[i].at), t.samples[i].measured && i > 0
-}
-
-// result is how a run ended.
-type result string
-
-const (
-	runSucceeded result = "succeeded"
-	runFailed    result = "failed"
-	runStopped   result = "stopped"
-	runExpired   result = "expired" // its holder stopped renewing without a record
-	runUnknown   result = "unknown" // its holder released the Lease without a record
-)
-
-func resultOf(run *lastrun.Run) result {
-	switch {
-	case run.Failed():
-		return runFailed
-	case run.Stopped:
-		return runStopped
-	}
-	return runSucceeded
 }

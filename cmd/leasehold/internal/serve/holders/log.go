@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/time/rate"
 
+	"github.com/leasehold/leasehold/cmd/internal/leasestate"
 	"github.com/leasehold/leasehold/fsm"
 )
 
@@ -63,11 +64,11 @@ func (l *changeLog) add(c change) {
 		return
 	}
 	fields := []any{"lease", hclog.Quote(name), "reason", string(c.reason), "previous_holder", quote(c.previous.holder), "holder", quote(c.next.holder), "token", c.Revision}
-	if c.reason != acquired && !c.previous.renewed.IsZero() {
-		fields = append(fields, "last_renewal", c.previous.renewed.UTC().Format(timeFormat))
+	if c.reason != acquired && !c.previous.Touched().IsZero() {
+		fields = append(fields, "last_renewal", c.previous.Touched().UTC().Format(timeFormat))
 	}
 	if c.run != nil {
-		fields = append(fields, "result", string(resultOf(c.run)), "exit_status", c.run.ExitStatus)
+		fields = append(fields, "result", string(leasestate.ResultOf(c.run)), "exit_status", c.run.ExitStatus)
 	}
 	if c.run != nil && c.run.LeaseLost {
 		fields = append(fields, "lease_lost", true)

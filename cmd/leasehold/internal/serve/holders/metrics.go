@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	coordinationv1 "k8s.io/api/coordination/v1"
 
+	"github.com/leasehold/leasehold/cmd/internal/leasestate"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/controllers/identity"
 	"github.com/leasehold/leasehold/httpapi/kinds/lease"
@@ -96,7 +97,7 @@ func (m *Metrics) count(c change) {
 	t.created = c.Object.Created
 	t.until = append(t.until[max(0, len(t.until)+1-maxTakeovers):], now+takeoverWindow)
 	if c.reason == expired {
-		t.expiredUntil = now + expiryWindow - max(0, wallclock.Now().Sub(c.previous.end))
+		t.expiredUntil = now + expiryWindow - max(0, wallclock.Now().Sub(c.previous.End()))
 	}
 	m.takeovers[key] = t
 }
@@ -182,12 +183,17 @@ func (m *Metrics) scan() census {
 		survey.add(object.Key, object.Created, &current)
 		stored[object.Key.Namespace]++
 		_, counted := takenOver[object.Key]
-		if held := current.valid(now); held && !counted {
-			valid++
-		} else if !held && len(current.holder) > 0 {
+		clock := survey.clocks[object.Key]
+		switch current.State(clock, now) {
+		case leasestate.Free:
+		case leasestate.Expired:
 			expired[object.Key.Namespace]++
-			if !counted && now.Sub(current.end) < expiryWindow {
+			if !counted && now.Add(clock.Ahead).Sub(current.End()) < expiryWindow {
 				recent++
+			}
+		default:
+			if !counted {
+				valid++
 			}
 		}
 	}

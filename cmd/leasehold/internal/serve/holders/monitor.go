@@ -58,6 +58,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		return
 	}
 	m.read(true, false, func(change) {})
+	m.monitored.readClocks(m.node.State(), wallclock.Now())
 	for upToDate, last := time.Now(), false; !last; {
 		m.awaitWrite(ctx)
 		last = ctx.Err() != nil

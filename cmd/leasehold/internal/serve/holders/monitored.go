@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/cluster/durable"
+	"github.com/leasehold/leasehold/cmd/internal/leasestate"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/kinds/lease"
 )
@@ -30,7 +31,7 @@ const (
 const lostFile = ".lost-labels"
 
 var (
-	hasHolderDesc = monitoredLeaseDesc("leasehold_lease_has_holder", "Whether a Lease labeled leasehold/monitor has a holder and has not expired.")
+	hasHolderDesc = monitoredLeaseDesc("leasehold_lease_has_holder", "Whether a Lease labeled leasehold/monitor has a holder and has not expired. It is 0 after an eviction, and while a time in the future leaves that unknown.")
 	renewalDesc   = monitoredLeaseDesc("leasehold_lease_last_renewal_timestamp_seconds", "When a Lease labeled leasehold/monitor was last acquired, renewed or released.")
 	lastRunDesc   = monitoredLeaseDesc("leasehold_lease_last_run_timestamp_seconds",
 		"Time at which the last run under a monitored Lease, such as a 'leasehold lock' command, finished. The result label is succeeded, failed, stopped (on request), expired (stopped renewing) or unknown (no result recorded).", "result")
@@ -47,9 +48,9 @@ func monitoredLeaseDesc(name, help string, labels ...string) *prometheus.Desc {
 
 // monitored keeps what the state does not tell about the Leases that have lease.MonitorLabel. Only Monitor.Run changes it.
 type monitored struct {
-	mu    sync.Mutex                // guards writes to the maps, and reads by other goroutines
-	ahead map[fsm.Key]time.Duration // of the holder's clock, where that is beyond clockTolerance
-	lost  map[fsm.Key]lostLabel
+	mu     sync.Mutex                   // guards writes to the maps, and reads by other goroutines
+	clocks map[fsm.Key]leasestate.Clock // only those that are wrong
+	lost   map[fsm.Key]lostLabel
 
 	path                string
 	unsaved, saveFailed bool
@@ -66,7 +67,7 @@ type lostLabel struct {
 }
 
 func newMonitored(path string) *monitored {
-	return &monitored{path: path, ahead: make(map[fsm.Key]time.Duration), lost: make(map[fsm.Key]lostLabel)}
+	return &monitored{path: path, clocks: make(map[fsm.Key]leasestate.Clock), lost: make(map[fsm.Key]lostLabel)}
 }
 
 // load ignores a file that is missing or corrupt.
@@ -82,13 +83,35 @@ func (m *monitored) load() {
 	}
 }
 
+// readClocks notes the times in the future that the node has not seen being written, so that those Leases expire a duration from now.
+func (m *monitored) readClocks(state *fsm.State, now time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for object := range state.Scan(resource, "", "") {
+		current := open(object)
+		_, lost := m.lost[object.Key]
+		if monitoring, _ := current.monitoring(); monitoring != lease.Unmonitored || lost {
+			m.updateClock(object.Key, leasestate.Found(current.Version, now))
+		}
+	}
+}
+
+// updateClock needs m.mu.
+func (m *monitored) updateClock(key fsm.Key, sighting leasestate.Sighting) {
+	if clock := m.clocks[key].After(sighting); clock.Ahead != 0 {
+		m.clocks[key] = clock
+	} else {
+		delete(m.clocks, key)
+	}
+}
+
 // observe follows a write, and reports whether a monitored Lease lost its label by it. Removing only the label is not a loss.
 func (m *monitored) observe(w *write, seen observation) (lost bool) {
 	key := w.Object.Key
 	was, _ := w.previous.monitoring()
-	_, labeled := w.next.monitoring()
+	is, labeled := w.next.monitoring()
 	_, wasLost := m.lost[key]
-	if was == lease.Unmonitored && !wasLost {
+	if was == lease.Unmonitored && is == lease.Unmonitored && !wasLost {
 		return false
 	}
 	m.mu.Lock()
@@ -110,13 +133,10 @@ func (m *monitored) observe(w *write, seen observation) (lost bool) {
 		}
 		m.lost[key], m.unsaved = lostLabel{key.Namespace, key.Name, was, seen.now.UTC(), w.Previous.Created}, true
 	}
-	if len(w.next.holder) > 0 && !w.next.renewed.Equal(w.previous.renewed) { // a release is by the last holder's clock
-		delete(m.ahead, key)
-		renewal := bytes.Equal(w.previous.holder, w.next.holder) && w.next.renewed.After(w.previous.renewed)
-		if ahead := w.next.renewed.Sub(seen.now); ahead > clockTolerance || ahead < -clockTolerance && renewal && !seen.late {
-			m.ahead[key] = ahead
-		}
-	}
+	m.updateClock(key, leasestate.Sighting{
+		Previous: w.previous.Version, Next: w.next.Version, SameHolder: bytes.Equal(w.previous.holder, w.next.holder),
+		Now: seen.now, Fresh: !seen.late,
+	})
 	return lost
 }
 
@@ -125,7 +145,12 @@ func (m *monitored) commit(state *fsm.State, now time.Time, logger hclog.Logger)
 	if time.Since(m.pruned) >= reportInterval {
 		m.pruned = time.Now()
 		m.mu.Lock()
-		maps.DeleteFunc(m.ahead, func(key fsm.Key, _ time.Duration) bool { return state.Get(key) == nil })
+		maps.DeleteFunc(m.clocks, func(key fsm.Key, _ leasestate.Clock) bool {
+			current := open(state.Get(key))
+			monitoring, _ := current.monitoring()
+			_, lost := m.lost[key]
+			return monitoring == lease.Unmonitored && !lost
+		})
 		maps.DeleteFunc(m.lost, func(key fsm.Key, l lostLabel) bool {
 			current := open(state.Get(key))
 			_, labeled := current.monitoring()
@@ -150,7 +175,7 @@ func (m *monitored) commit(state *fsm.State, now time.Time, logger hclog.Logger)
 // survey gathers the series of the monitored Leases during a scan.
 type survey struct {
 	now    time.Time
-	ahead  map[fsm.Key]time.Duration
+	clocks map[fsm.Key]leasestate.Clock
 	lost   map[fsm.Key]lostLabel
 	leases []entry
 }
@@ -159,14 +184,14 @@ type survey struct {
 type health struct {
 	monitoring  lease.Monitoring
 	valid, lost bool
-	result      result
+	result      leasestate.Result
 	finished    time.Time // of the last run, or zero
 }
 
 func (m *monitored) survey(now time.Time) *survey {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return &survey{now: now, ahead: maps.Clone(m.ahead), lost: maps.Clone(m.lost)}
+	return &survey{now: now, clocks: maps.Clone(m.clocks), lost: maps.Clone(m.lost)}
 }
 
 // add takes each stored Lease, and ignores those that are not monitored.
@@ -180,7 +205,7 @@ func (s *survey) add(key fsm.Key, created uint64, current *stored) {
 		return
 	case h.monitoring == lease.MonitorHolder && !h.valid:
 		e.priority = 2
-	case h.lost, h.result == runFailed, h.result == runExpired, h.result == runStopped && !h.valid:
+	case h.lost, h.result == leasestate.RunFailed, h.result == leasestate.RunExpired, h.result == leasestate.RunStopped && !h.valid:
 		e.priority = 1
 	}
 	s.leases = append(s.leases, e)
@@ -191,11 +216,18 @@ func (s *survey) healthOf(key fsm.Key, current *stored) (h health) {
 	if label, lost := s.lost[key]; lost && !labeled {
 		monitoring, h.lost = label.Monitor, true
 	}
-	if h.monitoring = monitoring; monitoring != lease.Unmonitored {
-		now := s.now.Add(s.ahead[key])
-		// A time in the future says nothing about its holder, unless the node has seen it being written.
-		h.valid = current.valid(now) && (current.end.IsZero() || current.renewed.Sub(now) < 2*clockTolerance)
-		h.result, h.finished = lastRunOf(current, h.valid)
+	if h.monitoring = monitoring; monitoring == lease.Unmonitored {
+		return h
+	}
+	clock := s.clocks[key].After(leasestate.Found(current.Version, s.now)) // the monitor may have missed this version
+	state, run := current.State(clock, s.now), current.lastRun()
+	h.valid, h.result = state == leasestate.Held, current.LastResult(state, run)
+	switch h.result {
+	case "":
+	case leasestate.RunExpired, leasestate.RunUnknown:
+		h.finished = current.Touched()
+	default:
+		h.finished = run.Finished.Time
 	}
 	return h
 }
@@ -212,7 +244,7 @@ func (s *survey) series(state *fsm.State) (series []prometheus.Metric) {
 	kept, _ := share(slices.DeleteFunc(s.leases, func(e entry) bool { return !utf8.ValidString(e.key.String()) }), maxMonitored)
 	for _, e := range kept {
 		current := open(state.Get(e.key))
-		h, ahead := s.healthOf(e.key, &current), s.ahead[e.key]
+		h, ahead := s.healthOf(e.key, &current), s.clocks[e.key].Ahead
 		add := func(desc *prometheus.Desc, value float64, labels ...string) {
 			series = append(series, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, append([]string{e.key.String(), string(h.monitoring)}, labels...)...))
 		}
@@ -221,8 +253,8 @@ func (s *survey) series(state *fsm.State) (series []prometheus.Metric) {
 		} else {
 			add(hasHolderDesc, 0)
 		}
-		if !current.renewed.IsZero() {
-			add(renewalDesc, seconds(current.renewed.Add(-ahead)))
+		if !current.Touched().IsZero() {
+			add(renewalDesc, seconds(current.Touched().Add(-ahead)))
 		}
 		if !h.finished.IsZero() {
 			add(lastRunDesc, seconds(h.finished.Add(-ahead)), string(h.result))
@@ -234,19 +266,6 @@ func (s *survey) series(state *fsm.State) (series []prometheus.Metric) {
 	return append(series,
 		prometheus.MustNewConstMetric(monitoredDesc, prometheus.GaugeValue, float64(total)),
 		prometheus.MustNewConstMetric(omittedDesc, prometheus.GaugeValue, float64(total-len(kept))))
-}
-
-// lastRunOf returns the last run that has ended, as far as the Lease tells. Without one, the time is zero.
-func lastRunOf(s *stored, running bool) (_ result, finished time.Time) {
-	switch run := s.lastRun(); {
-	case run != nil && (running || run.Started.Time.Equal(s.acquired)):
-		return resultOf(run), run.Finished.Time
-	case running:
-		return "", time.Time{}
-	case len(s.holder) > 0:
-		return runExpired, s.renewed
-	}
-	return runUnknown, s.renewed
 }
 
 func seconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }

@@ -216,3 +216,31 @@ func TestJobsThatNeedAttentionGetSeriesBeforeHealthyOnes(t *testing.T) {
 		assert.Equal(t, map[string]int{"ns/expired job": 0, "ns/failed job": 0, "ns/stopped job": 0, "ns/unlabeled job": 1}, series)
 	})
 }
+
+func TestAFailedSaveOfTheLostLabelsIsRepeatedWithoutAnotherWrite(t *testing.T) {
+	withNode(t, func(t *testing.T, n *testNode) {
+		path := filepath.Join(n.dir, lostFile)
+		require.NoError(t, os.Mkdir(path, 0o700)) // no file can replace it
+		n.edit("x", labeled("true"))
+		n.Apply(fsm.Command{Op: fsm.OpDelete, Key: keyOf("x")})
+		time.Sleep(3 * reportInterval)
+		assert.Equal(t, 1, strings.Count(strings.Join(n.lines(), "\n"), "failed to write .lost-labels"))
+
+		require.NoError(t, os.Remove(path))
+		time.Sleep(2 * reportInterval)
+		assert.FileExists(t, path)
+		n.stop()
+		n.Apply(fsm.Command{Op: fsm.OpCompact, Revision: n.State().Revision()})
+		n.start()
+		assert.Equal(t, map[string]int{"ns/x true": 1}, n.series("lease_label_lost"))
+	})
+}
+
+func TestATimeBeyondAnyDurationIsNoProofOfAHolder(t *testing.T) {
+	withNode(t, func(t *testing.T, n *testNode) {
+		n.edit("x", labeled("true"), acquiredBy("a"))
+		n.edit("x", func(l *coordinationv1.Lease) { l.Spec.RenewTime.Time = time.Now().AddDate(7000, 0, 0) })
+		time.Sleep(time.Minute)
+		assert.Equal(t, map[string]int{"ns/x true": 0}, n.series("lease_has_holder"))
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/leasehold/leasehold/cmd/internal/lastrun"
+	"github.com/leasehold/leasehold/cmd/internal/leasestate"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/kinds/lease"
 )
@@ -24,11 +25,9 @@ const maxRunBytes = 2 << 10
 
 // stored is a version of a Lease. It is read without allocations, because every renewal and every scrape reads it.
 type stored struct {
+	leasestate.Version
 	data, spec []byte
-	holder     []byte    // empty for none
-	acquired   time.Time // zero if unset
-	renewed    time.Time // the later of renewTime and acquireTime, or zero
-	end        time.Time // as lease.End; zero for never
+	holder     []byte // empty for none
 }
 
 // open returns the zero value for nil. Both ports store only what they could decode.
@@ -37,31 +36,20 @@ func open(object *fsm.Object) (s stored) {
 		return s
 	}
 	s.data, s.spec = object.Data, field(object.Data, specField)
-	var duration []byte
 	for number, value := range fields(s.spec) {
 		switch number {
 		case holderField:
 			s.holder = value
 		case durationField:
-			duration = value
+			s.Duration = time.Duration(int32(integer(value))) * time.Second
 		case acquireField:
-			s.acquired = microTime(value)
+			s.Acquired = microTime(value)
 		case renewField:
-			s.renewed = microTime(value)
+			s.Renewed = microTime(value)
 		}
 	}
-	if s.acquired.After(s.renewed) {
-		s.renewed = s.acquired
-	}
-	if duration != nil && !s.renewed.IsZero() {
-		s.end = s.renewed.Add(time.Duration(int32(integer(duration))) * time.Second)
-	}
+	s.HasHolder, s.Evicted = len(s.holder) > 0, string(s.holder) == lease.Placeholder
 	return s
-}
-
-// valid reports whether the Lease has a holder that has not expired. now is by the holder's clock.
-func (s *stored) valid(now time.Time) bool {
-	return len(s.holder) > 0 && (s.end.IsZero() || !now.After(s.end))
 }
 
 // monitoring is lease.MonitoringOf. It also reports whether the Lease has the label at all.

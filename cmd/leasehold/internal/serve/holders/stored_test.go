@@ -21,7 +21,7 @@ func TestAStoredLeaseReadsAsWithTheGeneratedDecoder(t *testing.T) {
 		data, err := (&coordinationv1.Lease{
 			ObjectMeta: metav1.ObjectMeta{Labels: rapid.MapOf(text, text).Draw(t, "labels"), Annotations: rapid.MapOf(text, text).Draw(t, "annotations")},
 			Spec: coordinationv1.LeaseSpec{
-				HolderIdentity: rapid.Ptr(text, true).Draw(t, "holder"), LeaseDurationSeconds: rapid.Ptr(rapid.Int32(), true).Draw(t, "duration"),
+				HolderIdentity: rapid.Ptr(text, true).Draw(t, "holder"), LeaseDurationSeconds: rapid.Ptr(rapid.Int32Min(1), true).Draw(t, "duration"),
 				AcquireTime: stamp.Draw(t, "acquired"), RenewTime: stamp.Draw(t, "renewed"),
 			},
 		}).Marshal()
@@ -33,8 +33,10 @@ func TestAStoredLeaseReadsAsWithTheGeneratedDecoder(t *testing.T) {
 		end, _ := lease.End(&want.Spec)
 		monitoring, _ := got.monitoring()
 		require.Equal(t, ptr.Deref(want.Spec.HolderIdentity, ""), string(got.holder))
-		require.Equal(t, ptr.Deref(want.Spec.AcquireTime, metav1.MicroTime{}).Time, got.acquired)
-		require.Equal(t, end, got.end)
+		require.Equal(t, ptr.Deref(want.Spec.AcquireTime, metav1.MicroTime{}).Time, got.Acquired)
+		if got.HasHolder {
+			require.Equal(t, end, got.End())
+		}
 		require.Equal(t, lease.MonitoringOf(want.Labels), monitoring)
 	})
 }
