@@ -1,6 +1,6 @@
 // Keeps what the user chose to see in the fragment of the address, so that it can be shared and Back works.
 
-// Has lease, find, kind, sort and namespace, each only if it is set.
+// Has lease, find, holder, kind, sort and namespace, each only if it is set.
 export let view = parse(location.hash);
 
 let changed = () => {};
@@ -15,11 +15,11 @@ export function addressOf(change) {
   return `#${new URLSearchParams(Object.entries({...view, ...change}).filter(([, value]) => value))}`;
 }
 
-// Only opening or closing a lease adds an entry to the browser's history.
+// Only a change of the open lease or the namespace adds an entry to the browser's history.
 export function changeView(change) {
   const address = addressOf(change), next = parse(address);
   clearTimeout(saving);
-  if (next.lease !== view.lease) {
+  if (next.lease !== view.lease || next.namespace !== view.namespace) {
     save();
     history.pushState(null, '', address);
   } else {
@@ -38,8 +38,7 @@ function parse(fragment) {
 }
 
 addEventListener('popstate', () => {
-  const {namespace} = view;
+  clearTimeout(saving);
   view = parse(location.hash);
-  if (view.namespace !== namespace) location.reload(); // the feed reads it once
-  else changed();
+  changed();
 });

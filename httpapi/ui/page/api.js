@@ -22,6 +22,10 @@ export async function get(path, query, signal) {
   return (await request(path, query, signal)).json();
 }
 
+export async function getText(path) {
+  return (await request(path, {}, new AbortController().signal)).text();
+}
+
 // watch yields the events of one watch, after an event of the type OPENED. It throws those of the type ERROR.
 export async function* watch(path, query, signal) {
   const answer = await request(path, {watch: true, allowWatchBookmarks: true, timeoutSeconds: watchSeconds, ...query}, signal);
@@ -60,6 +64,15 @@ async function request(path, query, signal) {
 }
 
 function statusError({code, message = `status ${code}`}) {
+  if (code !== 503) return Object.assign(new Error(message), {code});
   // The message of a 503 is a long chain of causes, with the root at its end.
-  return Object.assign(new Error(code === 503 ? message.split(': ').at(-1) : message), {code});
+  return Object.assign(new Error(message.split(': ').at(-1)), {code, noQuorum: message.includes('no quorum')});
+}
+
+// explainFailure returns a sentence about a failed request. A load balancer closes new connections while no node is ready, so the browser
+// cannot tell a lost quorum from a node or a network that is down.
+export function explainFailure({code, message, noQuorum}) {
+  if (noQuorum) return 'The cluster has no quorum, or the node is cut off from it.';
+  if (code >= 400) return `The node responded: ${message}.`;
+  return 'No response: the cluster has no quorum, or this address cannot be reached. Run "leasehold status" to see which.';
 }

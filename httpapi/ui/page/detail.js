@@ -4,11 +4,11 @@ import {changeView, view} from './address.js';
 import {$, fill, setText} from './dom.js';
 import {feed, isLive} from './feed.js';
 import {readReports, readTerms} from './history.js';
-import {judge} from './lease.js';
 import {jobFacts} from './run.js';
+import {judge, stateOf} from './state.js';
 import {focusRow} from './table.js';
 import {mergeTerms} from './terms.js';
-import {clockTime, duration, second} from './time.js';
+import {clockTimes, duration, second} from './time.js';
 import {timeline} from './timeline.js';
 
 let lease; // stays after it was deleted
@@ -17,16 +17,16 @@ let past; // see readPast
 
 export function drawDetail() {
   if (lease?.key !== view.lease) forgetDetail();
-  const found = feed.leases.get(view.lease);
+  const row = feed.leases.get(view.lease), found = row && !row.deleted;
   if (found) {
-    lease = found;
+    lease = row;
     lastSeen = feed.asOf;
     if (past?.uid !== lease.uid || past.lists !== feed.lists || isLive() && Date.now() > past.retryAt) readPast();
   }
   $('detail').hidden = !view.lease;
   $('known').hidden = !lease;
   setText($('leasename'), view.lease ?? '');
-  drawState(found);
+  drawState(row);
   if (!lease) return;
   drawFacts();
   drawPeriods(found);
@@ -62,25 +62,35 @@ async function readPast() {
   drawDetail();
 }
 
-function drawState(found) {
-  const {kind, text} = found ? judge(found, feed.asOf) : {kind: '', text: lease ? 'deleted' : 'there is no such lease'};
-  const left = kind === 'held' && found.lasts && found.renewed ? `, ${duration(found.renewed + found.lasts - feed.asOf)} left` : '';
+function drawState(row) {
+  const {kind, text} = row ? judge(row, feed.asOf) : {kind: '', text: explainAbsence()};
+  const left = kind === 'held' && row.lasts && row.renewed !== undefined ? `, ${duration(row.renewed + row.lasts - feed.asOf)} left` : '';
   $('now').className = kind;
   setText($('now'), text[0].toUpperCase() + text.slice(1) + left);
 }
 
+function explainAbsence() {
+  if (lease) return 'deleted';
+  const outside = feed.namespace && view.lease && !view.lease.startsWith(`${feed.namespace}/`);
+  return outside ? `not shown, because it is outside the namespace ${feed.namespace}` : 'there is no such lease';
+}
+
 function drawFacts() {
   const {holder, shortHolder, acquired, renewed, lasts, skew} = lease, pause = lease.terms.at(-1)?.longestPause;
+  const {state, result} = judge(lease, lastSeen);
+  const unproven = state === 'unknown', [since, last] = clockTimes(acquired ?? renewed ?? 0, renewed ?? acquired ?? 0);
   const facts = [
-    ...jobFacts(lease, judge(lease, lastSeen).problem),
+    ...jobFacts(lease, result),
     ['Holder', holder || 'nobody'],
-    ['Held since', holder && acquired && `${clockTime(acquired)} UTC`],
-    ['Last renewal', renewed && `${clockTime(renewed)} UTC, ${duration(feed.asOf - renewed)} ago`],
+    ['Held since', holder && acquired !== undefined && !unproven && `${since} UTC`],
+    ['Last renewal', renewed !== undefined && !unproven && `${last} UTC, ${duration(feed.asOf - renewed)} ago`],
+    ['Last renewal', unproven && "not known: its time is in the future. Check the holder's clock"],
     ['Lasts', lasts && `${duration(lasts)} from each renewal`],
     ['Longest pause', pause && `${(pause / second).toFixed(1)} s between renewals`],
-    ['Its clock', skew && `${duration(Math.abs(skew))} ${skew > 0 ? 'ahead of' : 'behind'} the node's; corrected here`],
+    ['Its clock', skew && !unproven && `${duration(Math.abs(skew))} ${skew > 0 ? 'ahead of' : 'behind'} the node's; corrected here`],
     ['Transitions', lease.transitions],
     ['Labels', lease.labels.join(', ')],
+    ['Monitored', lease.labelLost && 'although it has lost the label leasehold/monitor'],
     ['Version', lease.revision],
     ['As YAML', `kubectl -n ${lease.namespace} get lease ${lease.name} -o yaml`],
   ];
@@ -88,23 +98,30 @@ function drawFacts() {
     setText(children[0], name);
     setText(children[1], value);
   });
-  const held = [...feed.leases.values()].filter(other => other.shortHolder === shortHolder).length;
+  const held = [...feed.leases.values()].filter(other => other.shortHolder === shortHolder && stateOf(other, feed.asOf) === 'held').length;
   $('same').hidden = !holder || held < 2;
   setText($('same'), `Show all ${held} that ${shortHolder} holds`);
 }
 
 function drawPeriods(found) {
-  const periods = timeline(lease.terms, past.reports, lastSeen);
-  fill($('periods'), 'period', periods, ({children: [who, length, when]}, period) => {
-    const {holder, from, to, openStart, openEnd, reported, givenBack} = period;
-    const end = period === periods[0] && found && isLive() ? 'now' : clockTime(to);
+  const periods = timeline(found ? lease : {...lease, deleted: true}, past.reports, lastSeen);
+  fill($('periods'), 'period', periods, ({children: [who, length, how, when]}, period) => {
+    const {holder, from, to, openStart, openEnd, atLeast, reported, givenBack, ending} = period;
+    const [start, end] = clockTimes(from, to), lasting = period === periods[0] && found && isLive() && to >= lastSeen;
     who.className = holder ? '' : holder === undefined ? 'unknown' : givenBack ? 'nobody' : 'nobody expired';
     setText(who, (holder ?? 'not known') || 'nobody');
-    setText(length, `${openStart ? 'at least ' : ''}${openEnd ? 'at most ' : ''}${duration(to - from)}`);
-    setText(when, `${clockTime(from)}${openStart ? ' or earlier' : ''} – ${end}${reported ? ', from Events' : ''}`);
+    setText(length, `${bound(openStart || atLeast, openEnd)}${duration(to - from)}`);
+    how.classList.toggle('alarming', Boolean(ending?.alarming));
+    setText(how, ending?.text ?? '');
+    setText(when, `${start}${openStart ? ' or earlier' : ''} – ${lasting ? 'now' : end}${reported ? ', from Events' : ''}`);
   });
   setText($('reach'), `Times are UTC. ${past.note}`);
 }
 
+function bound(mayBeLonger, mayBeShorter) {
+  if (mayBeLonger) return mayBeShorter ? 'about ' : 'at least ';
+  return mayBeShorter ? 'at most ' : '';
+}
+
 $('close').addEventListener('click', closeDetail);
-$('same').addEventListener('click', () => changeView({find: lease.shortHolder, kind: '', lease: ''}));
+$('same').addEventListener('click', () => changeView({holder: lease.shortHolder, find: '', kind: '', lease: ''}));

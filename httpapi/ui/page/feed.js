@@ -1,17 +1,20 @@
 // Keeps a copy of the leases, by a list and then one watch after the other.
 
 import {view} from './address.js';
-import {get, leasesPath, watch, watchSeconds} from './api.js';
-import {keyOf, nextLease} from './lease.js';
+import {explainFailure, get, leasesPath, watch, watchSeconds} from './api.js';
+import {keyOf, nextLease, withLostLabel} from './lease.js';
+import {readLostLabels} from './monitoring.js';
 import {countRenewal, resetRate} from './rate.js';
 import {nodeTime, second} from './time.js';
 
 const maxSilence = 3.5 * second; // see watchSeconds
 const maxRetryDelay = 4 * second;
+const metricsLag = 1.5 * second; // the most by which a node's metrics are behind its leases
 
 // Only this module writes feed.
 export const feed = {
-  leases: new Map(), // by namespace/name
+  namespace: '', // of the copy; '' for all
+  leases: new Map(), // by namespace/name; a monitored lease stays after it is deleted
   // When the copy was last known to be complete, by the node's clock; 0 without a copy. Leases are judged at this time and not at the
   // present one, or a lost connection would make them all expire.
   asOf: 0,
@@ -27,24 +30,26 @@ let wake = () => {};
 
 export const isLive = () => Date.now() - confirmed < maxSilence;
 
-// follow runs until the node answers 401 or 403, and returns that error. It calls onList after each list.
-export async function follow(onList) {
-  const path = leasesPath(view.namespace ?? '');
-  feed.notice = 'Connecting to the node…';
-  for (let failures = 0; ;) {
-    while (document.hidden) await sleep(maxRetryDelay);
+// follow runs until the node answers 401 or 403, and returns that error. It calls onProgress after each list and each watch, because a
+// browser may run the timers of a hidden tab only once a minute.
+export async function follow(onProgress) {
+  for (let failures = 0; ; onProgress()) {
+    if (feed.namespace !== (view.namespace ?? '')) forget();
+    if (!feed.asOf) feed.notice ||= 'Connecting to the node…';
+    const path = leasesPath(feed.namespace);
     attempt = new AbortController();
     try {
       if (!resourceVersion) {
         await list(path);
-        onList();
+        onProgress();
+        addLostLabels(feed.leases);
       }
       if (await applyChanges(path)) {
         failures = 0;
         continue;
       }
     } catch (error) {
-      if (error.code === 401 || error.code === 403) {
+      if ((error.code === 401 || error.code === 403) && feed.namespace === (view.namespace ?? '')) {
         forget();
         return error;
       }
@@ -61,9 +66,6 @@ export function retryNow() {
   wake();
 }
 
-// A hidden tab ends its watch, and catches up when it is shown.
-document.addEventListener('visibilitychange', retryNow);
-
 async function list(path) {
   const leases = new Map(), query = {limit: 1000};
   let page, asOf;
@@ -79,6 +81,21 @@ async function list(path) {
   feed.lists++;
   resetRate(asOf);
   confirm(asOf);
+}
+
+// addLostLabels marks the leases that the node still monitors without a label. If the user may not read its metrics, the copy has only
+// those that lose their label from now on.
+async function addLostLabels(leases) {
+  let lost;
+  for (let delay = metricsLag; !lost; delay = maxRetryDelay) {
+    await new Promise(resolve => setTimeout(resolve, delay));
+    if (leases !== feed.leases) return;
+    lost = await readLostLabels().catch(({code}) => code === 403 || code === 404 ? new Map() : undefined);
+  }
+  for (const [key, monitor] of lost) {
+    const inView = !feed.namespace || key.startsWith(`${feed.namespace}/`), current = leases.get(key);
+    if (inView && !current?.labeled) leases.set(key, withLostLabel(key, current, monitor));
+  }
 }
 
 // applyChanges runs one watch, and returns whether the copy is complete at its end.
@@ -108,11 +125,12 @@ async function checkVersion(path) {
 function apply(type, object) {
   const key = keyOf(object), current = feed.leases.get(key);
   if (type === 'DELETED') {
-    feed.leases.delete(key);
+    if (current?.monitor) feed.leases.set(key, withLostLabel(key, undefined, current.monitor));
+    else feed.leases.delete(key);
     return;
   }
   const next = nextLease(current, object, caughtUp ? 'live' : 'replay');
-  if (current && next.renewTime !== current.renewTime) countRenewal(next.renewed);
+  if (current && next.renewTime !== undefined && next.renewTime !== current.renewTime) countRenewal(next.renewed);
   feed.leases.set(key, next);
 }
 
@@ -123,14 +141,14 @@ function confirm(asOf) {
 }
 
 function forget() {
-  Object.assign(feed, {leases: new Map(), asOf: 0, notice: ''});
+  Object.assign(feed, {namespace: view.namespace ?? '', leases: new Map(), asOf: 0, notice: ''});
   resourceVersion = '';
   caughtUp = false;
 }
 
 function explain(error) {
   if (attempt.signal.aborted || error.code === 410) return 'Catching up.';
-  return error.code >= 400 ? `The node responded: ${error.message}.` : 'The node is not responding; try another node.';
+  return explainFailure(error);
 }
 
 function sleep(length) {

@@ -8,7 +8,7 @@ import {moveFocus} from './table.js';
 const moves = {ArrowDown: 1, ArrowUp: -1, PageDown: 15, PageUp: -15, Home: -Infinity, End: Infinity};
 
 addEventListener('keydown', event => {
-  if (event.ctrlKey || event.metaKey || event.altKey || event.isComposing || $('main').hidden) return;
+  if (event.ctrlKey || event.metaKey || event.altKey || event.isComposing || $('main').hidden || event.target === $('scope')) return;
   const {key, target} = event, typing = target === $('find');
   if (key === 'Escape' && view.lease) closeDetail();
   else if (typing && (key === 'ArrowDown' || key === 'Enter')) moveFocus(moves.Home);

@@ -1,26 +1,26 @@
 // Starts the page. feed.js keeps the leases up to date; the page is drawn from them once a second, and when the user acts.
 
-import {onViewChange} from './address.js';
+import {onViewChange, view} from './address.js';
 import {drawDetail, forgetDetail} from './detail.js';
 import {$, setText} from './dom.js';
 import {feed, follow, isLive, retryNow} from './feed.js';
 import './keyboard.js';
 import {followMembers} from './members.js';
+import {drawNamespace} from './namespace.js';
 import {drawRate} from './rate.js';
-import {signIn} from './signin.js';
+import {drawSignOut, signIn, skipSignIn} from './signin.js';
 import {drawTable, releaseRows} from './table.js';
 import {clockTime, second} from './time.js';
 
 function draw() {
-  if (document.hidden) {
-    document.title = 'Paused – Leasehold';
-    return;
-  }
   $('main').hidden = $('rate').hidden = !feed.asOf;
   setText($('progress'), feed.asOf ? '' : feed.notice);
   drawBand();
+  drawNamespace();
+  drawSignOut(feed.asOf > 0);
   if (!feed.asOf) {
-    document.title = 'Leasehold';
+    forgetDetail();
+    document.title = `${$('signin').hidden ? 'Not live' : 'Sign in'} – Leasehold`;
     return;
   }
   drawDetail(); // first, because it narrows the table
@@ -44,17 +44,23 @@ async function run() {
     followMembers(signedIn.signal);
     const refusal = await follow(draw);
     signedIn.abort();
-    forgetDetail();
+    const sent = signIn(refusal);
     draw();
-    await signIn(refusal);
+    await sent;
   }
 }
 
 onViewChange(() => {
+  if (feed.namespace !== (view.namespace ?? '')) {
+    skipSignIn();
+    retryNow();
+  }
   releaseRows();
   draw();
 });
 $('again').addEventListener('click', retryNow);
 document.addEventListener('visibilitychange', draw);
+// A browser that freezes the tab to save power would leave an old count in the title.
+document.addEventListener('freeze', () => { document.title = 'Paused – Leasehold'; });
 setInterval(draw, second);
 run();

@@ -1,6 +1,6 @@
 // The top of the page: whether the cluster serves, and whether it can bear a failure.
 
-import {get} from './api.js';
+import {explainFailure, get} from './api.js';
 import {$, fill, setText} from './dom.js';
 import {second} from './time.js';
 
@@ -40,10 +40,10 @@ function summarize(members) {
   return {kind: 'risk', text: `${who}; ${leader} leads. ${margin}`};
 }
 
-function explain({code, message}) {
-  if (code === 401) return {};
-  if (code === 403) return {text: 'To see the members, you need permission to get /leasehold/v1/members.'};
-  return {kind: 'expired', text: code >= 400 ? `This node is not ready: ${message}.` : 'This node is not responding.'};
+function explain(error) {
+  if (error.code === 401) return {};
+  if (error.code === 403) return {text: 'To see the members, you need permission to get /leasehold/v1/members.'};
+  return {kind: 'expired', text: explainFailure(error)};
 }
 
 function draw({kind = '', text = ''}, members = []) {

@@ -1,50 +1,65 @@
 // What `leasehold lock` has recorded in a lease's annotations. The rules are those of `leasehold leases` and the Go package lastrun.
 
-import {clockTime, duration, minute} from './time.js';
+import {clockTimes, duration, minute, parseTime} from './time.js';
 
 const microTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}(Z|[+-]\d\d:\d\d)$/;
 
-// parseJob returns undefined unless the lease belongs to a job. `latest` is the run if nobody has acquired the lease since.
+// parseJob returns the lease's records. `latest` is the run if nobody has acquired the lease since.
 export function parseJob(annotations, acquireTime, holder) {
   const run = parseRun(annotations?.['leasehold/last-run']), once = shorten(annotations?.['leasehold/once'] ?? '');
   const unkillable = parseUnkillable(annotations?.['leasehold/unkillable'], holder);
-  return run || once || unkillable ? {run, once, unkillable, latest: run?.started === acquireTime ? run : undefined} : undefined;
+  return {run, once, unkillable, latest: run?.started === acquireTime ? run : undefined};
+}
+
+// A service under `leasehold lock` records its runs too.
+const isJob = ({job, monitor}) => job.run || job.once || job.unkillable || monitor === 'job';
+
+const hasFailed = run => run.leaseLost || run.exitStatus !== 0 && !run.stopped;
+
+// resultOf returns how the last run ended, like the Go method leasestate.Version.LastResult.
+export function resultOf({holder, job: {run, latest}}, running) {
+  if (latest || run && running) {
+    if (hasFailed(run)) return 'failed';
+    return run.stopped ? 'stopped' : 'succeeded';
+  }
+  if (running) return '';
+  return holder ? 'expired' : 'unknown';
 }
 
 export const blocked = {kind: 'warning', text: 'blocked'};
 export const restarted = {kind: 'warning', text: 'previous run failed'};
 
 // failedRecently finds a crash loop, whose lease is held most of the time.
-export const failedRecently = (run, time) => run && (run.leaseLost || run.exitStatus && !run.stopped) && Math.abs(time - run.finished) < 10 * minute;
+export const failedRecently = (run, time) => run && hasFailed(run) && Math.abs(time - run.finished) < 10 * minute;
 
-// problemOf returns the kind and a short text for a job that is not running, or undefined if its last run succeeded or was stopped.
-export function problemOf({run, once, latest}) {
-  if (!latest) return run?.stopped && !once ? undefined : {kind: 'warning', text: 'no result'}; // services record stops too
-  if (latest.leaseLost) return {kind: 'failed', text: 'lease lost'};
-  if (latest.stopped) return undefined;
-  if (latest.exitStatus) return {kind: 'failed', text: 'run failed'};
-  return latest.terminated ? {kind: 'warning', text: 'left processes'} : undefined;
+// problemOf returns the kind and a short text for a job that is not running, or undefined if it needs no attention.
+export function problemOf(lease, result) {
+  if (!isJob(lease)) return undefined;
+  const {latest} = lease.job, warning = text => ({kind: 'warning', text});
+  if (!latest) return warning(lease.deleted ? 'deleted' : 'no result');
+  if (result === 'failed') return {kind: 'failed', text: latest.leaseLost ? 'lease lost' : 'run failed'};
+  if (result === 'stopped') return lease.monitor === 'job' ? warning('stopped') : undefined; // as the alert LeaseholdJobIncomplete
+  return latest.terminated ? warning('left processes') : undefined;
 }
 
-// jobFacts returns names and values for the panel. `problem` is from judge.
-export function jobFacts({job, holder, shortHolder}, problem) {
-  if (!job) return [];
-  const {run, once, latest, unkillable} = job, facts = [['Once key', once], ['Cannot kill', unkillable]];
-  if (problem && problem !== blocked && problem !== restarted && !latest) {
-    const end = holder === 'evicted' ? 'was evicted' : `${shortHolder} stopped renewing`; // the placeholder of docs/operations/lease-history.md
-    facts.push(['Last run', holder ? `${end} without a result` : 'released the lease, and recorded no result']);
-  }
+// jobFacts returns names and values for the panel. `result` is from resultOf.
+export function jobFacts(lease, result) {
+  if (!isJob(lease)) return [];
+  const {run, once, latest, unkillable} = lease.job, facts = [['Once key', once], ['Cannot kill', unkillable]];
+  if (result === 'expired') facts.push(['Last run', `${lease.evicted ? 'was evicted' : `${lease.shortHolder} stopped renewing`} without a result`]);
+  if (result === 'unknown') facts.push(['Last run', 'recorded no result']);
   if (!run) return facts;
+  const [started, finished] = clockTimes(run.started, run.finished);
   return [...facts,
-    [latest ? 'Last run' : 'Earlier run', result(run)],
+    [latest ? 'Last run' : 'Earlier run', describeRun(run)],
     ['Ran on', run.host],
-    ['Started', `${clockTime(run.started)} UTC`],
-    ['Finished', `${clockTime(run.finished)} UTC, after ${duration(run.finished - run.started)}`],
+    ['Started', `${started} UTC`],
+    ['Finished', `${finished} UTC, after ${duration(run.finished - run.started)}`],
     ['Exit status', String(run.exitStatus)],
   ];
 }
 
-function result({leaseLost, stopped, terminated, exitStatus}) {
+export function describeRun({leaseLost, stopped, terminated, exitStatus}) {
   if (leaseLost) return 'lost the lease and was terminated';
   if (stopped) return `was asked to stop and exited with status ${exitStatus}`;
   if (terminated) return `exited with status ${exitStatus}, but left processes that were terminated`;
@@ -61,8 +76,8 @@ function parseRun(text) {
     return undefined;
   }
   const {exitStatus} = record, host = record.host ?? '', leaseLost = record.leaseLost ?? false, terminated = record.terminated ?? false;
-  const started = parseTime(record.started), finished = parseTime(record.finished), stopped = record.stopped ?? false;
-  const valid = started && finished && Number.isSafeInteger(exitStatus) && exitStatus >= 0 &&
+  const started = parseMicroTime(record.started), finished = parseMicroTime(record.finished), stopped = record.stopped ?? false;
+  const valid = started !== undefined && finished !== undefined && Number.isSafeInteger(exitStatus) && exitStatus >= 0 &&
     typeof host === 'string' && [leaseLost, terminated, stopped].every(flag => typeof flag === 'boolean');
   return valid ? {host: shorten(host), started, finished, exitStatus, leaseLost, terminated, stopped} : undefined;
 }
@@ -78,6 +93,6 @@ function parseUnkillable(text, holder) {
   }
 }
 
-const parseTime = value => typeof value === 'string' && microTime.test(value) && Date.parse(value);
+const parseMicroTime = value => typeof value === 'string' && microTime.test(value) ? parseTime(value) : undefined;
 
 const shorten = text => text.length > 253 ? `${text.slice(0, 253)}…` : text;

@@ -1,10 +1,11 @@
-// The form for a token and a namespace. The token's field is no password field, so that browsers do not offer to save it.
+// The form for a token and a namespace, and the sign-out. The token's field is no password field, so that browsers do not offer to save it.
 
 import {changeView, view} from './address.js';
 import {setToken} from './api.js';
 import {$, setText} from './dom.js';
 
 let hasToken = false;
+let close = () => {}; // the form
 
 // signIn shows the form for a 401 or a 403, and resolves when the user has sent it.
 export function signIn(refusal) {
@@ -17,14 +18,21 @@ export function signIn(refusal) {
   $('signin').hidden = false;
   $(hasToken && refusal.code === 403 ? 'namespace' : 'token').focus();
   return new Promise(resolve => {
-    $('signin').onsubmit = event => {
-      event.preventDefault();
-      if (!takeToken()) return;
+    close = () => {
       $('signin').hidden = true;
-      changeView({namespace: $('namespace').value});
       resolve();
     };
   });
+}
+
+// skipSignIn closes the form, to try another namespace with the same credentials.
+export function skipSignIn() {
+  close();
+}
+
+export function drawSignOut(signedIn) {
+  $('signout').hidden = !signedIn && !hasToken;
+  if (hasToken || !signedIn) $('notoken').hidden = true;
 }
 
 function explain({code, message}) {
@@ -47,3 +55,16 @@ function takeToken() {
   }
   return true;
 }
+
+$('signin').addEventListener('submit', event => {
+  event.preventDefault();
+  if (!takeToken()) return;
+  close();
+  changeView({namespace: $('namespace').value});
+});
+
+// A reload drops the token and all that was read with it. A page can neither revoke a token nor make the browser forget a certificate.
+$('signout').addEventListener('click', () => {
+  if (hasToken) location.reload();
+  else $('notoken').hidden = !$('notoken').hidden;
+});

@@ -3,25 +3,38 @@
 import {addressOf, changeView, view} from './address.js';
 import {$, fromTemplate, printable, setText} from './dom.js';
 import {feed} from './feed.js';
-import {applyFilter} from './filter.js';
-import {hasNewHolder, judge, ranks} from './lease.js';
+import {applyFilter, heldFor} from './filter.js';
+import {hasNewHolder, judge, ranks} from './state.js';
 import {duration, second} from './time.js';
 
 const spareRows = 8; // above and below the window
+const noLeases = 'There are no leases yet. The first client that elects a leader or sends a heartbeat creates one.';
 
 const body = $('rows');
 const rows = new Map(); // those that exist, by key
 let keys = []; // of all rows, in order
 let cursor = ''; // the key of the row that had the focus last
+let revealed; // the open lease whose row was last scrolled into sight
 let heldUntil = 0; // rows keep their places while the user may be aiming at one
 
 export function drawTable() {
   const matches = applyFilter();
   if (Date.now() >= heldUntil || !keys.length) keys = matches;
   drawRows();
+  revealOpenRow();
   $('table').ariaRowCount = keys.length + 1;
   $('nomatch').hidden = keys.length > 0 || !feed.leases.size;
   $('noleases').hidden = feed.leases.size > 0;
+  setText($('noleases'), feed.namespace ? `There are no leases in the namespace ${feed.namespace}. Check its spelling.` : noLeases);
+}
+
+// revealOpenRow scrolls to the lease that a link has opened.
+function revealOpenRow() {
+  if (view.lease === revealed || view.lease && !keys.includes(view.lease)) return;
+  revealed = view.lease;
+  if (!revealed || revealed === cursor) return;
+  scrollToRow(revealed);
+  drawRows();
 }
 
 export function releaseRows() {
@@ -39,15 +52,18 @@ export function moveFocus(by) {
 
 // focusRow scrolls a row into sight, and gives it the focus.
 export function focusRow(key) {
-  const index = keys.indexOf(key), height = rowHeight();
-  if (index < 0) return;
-  const top = body.getBoundingClientRect().top + index * height;
-  const highest = $('stale').offsetHeight + $('heads').offsetHeight + height, lowest = innerHeight - 2 * height;
-  scrollBy(0, top - Math.max(highest, Math.min(lowest, top)));
-  cursor = key;
+  if (!keys.includes(key)) return;
+  scrollToRow(key);
   holdRows();
   drawRows();
   rows.get(key)?.querySelector('a').focus({preventScroll: true});
+}
+
+function scrollToRow(key) {
+  const height = rowHeight(), top = body.getBoundingClientRect().top + keys.indexOf(key) * height;
+  const highest = $('stale').offsetHeight + $('heads').offsetHeight + height, lowest = innerHeight - 2 * height;
+  scrollBy(0, top - Math.max(highest, Math.min(lowest, top)));
+  cursor = key;
 }
 
 // The style sheet sets the least height of the body to that of a row.
@@ -83,7 +99,7 @@ function placeRows(visible) {
 }
 
 function drawRow(row, lease, index, isTabStop) {
-  const [{firstElementChild: link}, holder, since, renewal] = row.children, {kind, rank, text} = judge(lease, feed.asOf);
+  const [{firstElementChild: link}, holder, since, renewal] = row.children, {kind, rank, text, problem} = judge(lease, feed.asOf);
   row.className = `${rank === ranks.abandoned ? 'old' : kind}${lease.key === view.lease ? ' open' : ''}`;
   row.dataset.key = link.title = lease.key;
   row.ariaRowIndex = index + 2; // the heads are row 1
@@ -91,11 +107,13 @@ function drawRow(row, lease, index, isTabStop) {
   link.tabIndex = isTabStop ? 0 : -1;
   setText(link.firstElementChild, `${lease.namespace}/`);
   setText(link.lastElementChild, lease.name);
-  holder.title = printable(lease.holder);
-  holder.dataset.end = /.{0,6}$/su.exec(printable(lease.shortHolder))[0];
-  setText(holder.firstElementChild, lease.shortHolder);
-  const end = lease.lasts ? Math.min(feed.asOf, lease.renewed + lease.lasts) : feed.asOf;
-  setText(since, lease.holder && lease.acquired ? duration(end - lease.acquired) : '');
+  const host = !lease.holder && problem && lease.job.latest?.host, who = host ? `ran on ${host}` : lease.shortHolder;
+  holder.title = printable(lease.holder || who);
+  holder.dataset.end = /.{0,6}$/su.exec(printable(who))[0];
+  holder.classList.toggle('former', Boolean(host));
+  setText(holder.firstElementChild, who);
+  const held = heldFor(lease, feed.asOf);
+  setText(since, held === undefined ? '' : duration(held));
   since.classList.toggle('new', hasNewHolder(lease, feed.asOf));
   setText(renewal, text);
 }

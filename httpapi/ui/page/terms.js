@@ -3,13 +3,18 @@
 const maxTerms = 100;
 
 // addVersion appends a version of the lease. `consecutive` means that no version is missing before it.
-export function addVersion(terms, {holder, acquireTime, renewTime, lasts, skew, revision}, consecutive) {
-  const time = renewTime || terms.at(-1)?.lastRenewal;
-  if (!time) return;
+export function addVersion(terms, version, consecutive) {
+  const {holder, evicted, acquireTime, renewTime, lasts, skew, revision, holderWritten, renewalWritten} = version;
+  const last = terms.at(-1), time = renewTime ?? last?.lastRenewal;
+  if (time === undefined) return;
+  // A patch of the holder leaves the times of the former one, and some electors release without a time.
+  const stamped = time !== last?.lastRenewal && !evicted;
+  const written = holder === last?.holder ? renewalWritten : holderWritten;
   append(terms, {
-    holder, acquireTime, lasts, skew, consecutive,
-    untimed: !holder && time === terms.at(-1)?.lastRenewal, // given back, and the version does not say when
+    holder, evicted, acquireTime, lasts, skew, consecutive, stamped,
+    run: version.job.run,
     firstRenewal: time, lastRenewal: time, // by the holder's clock
+    written, lastWritten: stamped ? renewalWritten : undefined, // by the node's clock, if known
     firstRevision: revision, lastRevision: revision,
     longestPause: 0,
   });
@@ -37,8 +42,12 @@ function append(terms, next) {
   if (terms.length > maxTerms) terms.shift();
 }
 
-function extend(term, {lastRevision, lastRenewal, lasts, skew, longestPause}, pause) {
+function extend(term, {lastRevision, lastRenewal, lastWritten, lasts, skew, longestPause}, pause) {
   term.longestPause = Math.max(term.longestPause, longestPause, pause);
-  if (lastRevision > term.lastRevision) Object.assign(term, {lastRevision, lastRenewal, lasts, skew});
-  else term.skew ||= skew;
+  if (lastRevision <= term.lastRevision) {
+    term.skew ||= skew;
+    return;
+  }
+  if (lastRenewal !== term.lastRenewal) term.lastWritten = lastWritten; // an edit is no renewal
+  Object.assign(term, {lastRevision, lastRenewal, lasts, skew});
 }

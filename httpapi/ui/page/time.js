@@ -2,6 +2,9 @@
 
 export const second = 1000, minute = 60 * second, hour = 60 * minute, day = 24 * hour;
 
+// The largest difference between two clocks that is not corrected.
+export const clockTolerance = 2 * second;
+
 let nodeAhead = 0; // of the browser's clock
 
 export const nodeTime = () => Date.now() + nodeAhead;
@@ -20,8 +23,19 @@ export function duration(length) {
   return `${Math.round(length / day)} days`;
 }
 
-// clockTime formats a time in UTC, with the date unless it is near.
-export function clockTime(time) {
-  const [date, rest] = new Date(time).toISOString().split('T');
-  return Math.abs(nodeTime() - time) < 12 * hour ? rest.slice(0, 8) : `${date} ${rest.slice(0, 5)}`;
+// parseTime returns undefined for a time that is not set.
+export function parseTime(text) {
+  const time = Date.parse(text);
+  return Number.isNaN(time) ? undefined : time;
+}
+
+export const clockTime = time => clockTimes(time)[0];
+
+// clockTimes formats times in UTC. If one is not near, all have the date, so that none seems to be of another's day.
+export function clockTimes(...times) {
+  const near = times.every(time => Math.abs(nodeTime() - time) < 12 * hour);
+  return times.map(time => {
+    const [date, rest] = new Date(time).toISOString().split('T');
+    return near ? rest.slice(0, 8) : `${date} ${rest.slice(0, 8)}`;
+  });
 }

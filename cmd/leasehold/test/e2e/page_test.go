@@ -2,6 +2,12 @@ package e2e
 
 import (
 	"cmp"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,21 +16,26 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/leasecases"
 )
 
 // TestPageInABrowser runs the checks in javascript/page. With LEASEHOLD_E2E_PAGE=full, outages and terms take their real time.
 // It is not parallel: a browser that gets no processor for seconds rightly says that it is not live.
 func TestPageInABrowser(t *testing.T) {
 	s := browserScript(t)
-	rights, err := filepath.Abs(filepath.Join("javascript", "page", "rights.yaml"))
+	page, err := filepath.Abs(filepath.Join("javascript", "page"))
 	require.NoError(t, err)
-	c := startCluster(t, "--history-bytes", "1048576", "--rbac-path", rights, unpublished)
-	s.check(t, c, 16, "page/loading", "page/rules", "page/access", "page/using", "page/history", "page/jobs")
-	checks := 5
+	inputs := writePageInputs(t)
+	s.env = append(s.env, "LEASEHOLD_E2E_PAGE_INPUTS="+inputs)
+	c := startCluster(t, "--history-bytes", "1048576", "--rbac-path", filepath.Join(page, "rights.yaml"), unpublished,
+		"--authentication-config", filepath.Join(page, "authentication.yaml"), "--jwks-file", "https://login.example.org="+filepath.Join(inputs, "keys.json"))
+	nightly, slow := 0, 0
 	if os.Getenv("LEASEHOLD_E2E_PAGE") == "full" {
-		checks += 2 // those called slow in outages.js
+		nightly, slow = 2, 4 // the checks of these names in using.js and outages.js
 	}
-	s.check(t, c, checks, "page/outages", "page/many")
+	s.check(t, c, 15+nightly, "page/loading", "page/rules", "page/access", "page/signin", "page/using")
+	s.check(t, c, 10, "page/history", "page/jobs", "page/monitored")
+	s.check(t, c, 6+slow, "page/outages", "page/many")
 }
 
 func TestPageLoadsOverHTTP1(t *testing.T) {
@@ -33,6 +44,30 @@ func TestPageLoadsOverHTTP1(t *testing.T) {
 	c.size = 1
 	c.start("--prefer-http2=false", unpublished)
 	s.check(t, c, 1, "page/loading")
+}
+
+// writePageInputs returns a directory with the shared cases of Leases, and the keys of an OIDC issuer.
+func writePageInputs(t *testing.T) string {
+	t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	require.NoError(t, err)
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	require.NoError(t, err)
+	point, err := key.PublicKey.Bytes() // a tag, x and y
+	require.NoError(t, err)
+	encode := base64.RawURLEncoding.EncodeToString
+	public := map[string]string{"kty": "EC", "crv": "P-256", "x": encode(point[1:33]), "y": encode(point[33:])}
+	dir := t.TempDir()
+	for name, content := range map[string]any{
+		"cases.json":       leasecases.All(t),
+		"signing-key.json": private,
+		"keys.json":        map[string]any{"keys": []any{public}},
+	} {
+		data, err := json.Marshal(content)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
+	}
+	return dir
 }
 
 func browserScript(t *testing.T) script {

@@ -13,8 +13,8 @@ export default {
     await tab.sees('#facts dd', /^<b>x<\/b>.*team=blue/s);
     await tab.sees('#periods li > :first-child', [markup]);
     await tab.sees('#same', [`Show all 2 that ${markup} holds`]);
-    await page.evaluate((lease) => { location.hash = new URLSearchParams({ namespace: 'text', lease }); }, markup);
-    await tab.sees('#leasename, #now', [markup, 'There is no such lease']);
+    await page.evaluate((lease) => { location.hash = new URLSearchParams({ namespace: 'text', lease }); }, `text/${markup}`);
+    await tab.sees('#leasename, #now', [`text/${markup}`, 'There is no such lease']);
     assert.equal(await page.locator('img').count(), 0);
     await hold('text/b', 'a\u202eb');
     await tab.sees('.holder', /a\\u202eb/);
@@ -63,5 +63,7 @@ export default {
     await page.click('#rows a');
     await tab.sees('#periods li > :first-child', ['second', 'first']);
     await tab.sees('#reach', /You may not list Events/);
+    await page.evaluate(() => { location.hash = 'namespace=team&lease=text/a'; });
+    await tab.sees('#now', ['Not shown, because it is outside the namespace team']);
   }),
 };

@@ -7,18 +7,21 @@ import { chromium } from 'playwright-core';
 import { file, patience, servers } from './cluster.js';
 
 const browser = await chromium.launch({ executablePath: process.env.CHROMIUM, args: ['--disable-gpu', '--no-proxy-server'] });
-const context = await browser.newContext({ ignoreHTTPSErrors: true, viewport: { width: 1280, height: 720 } });
-context.setDefaultTimeout(patience);
+const newContext = (options) => browser.newContext({ ignoreHTTPSErrors: true, viewport: { width: 1280, height: 720 }, ...options });
+const shared = await newContext();
 
-// inTab returns a check that gets a new tab. It also fails if a script throws, the policy is violated, or another origin is asked.
-export const inTab = (check) => async () => {
+// inTab returns a check that gets a new tab. It also fails if a script throws, the policy is violated, or another origin is asked. With
+// `options`, the tab has a browser context of its own.
+export const inTab = (check, options) => async () => {
+  const context = options ? await newContext(options) : shared;
+  context.setDefaultTimeout(patience);
   const tab = new Tab(await context.newPage());
   try {
     await check(tab, tab.page);
     assert.deepEqual(tab.logged.filter((line) => !line.startsWith('Failed to load resource')), []);
     assert.deepEqual(tab.requests.filter(({ origin }) => !tab.origins.includes(origin)), []);
   } finally {
-    await tab.page.close();
+    await (options ? context : tab.page).close();
   }
 };
 
@@ -57,6 +60,10 @@ class Tab {
       if (Array.isArray(wanted)) assert.deepEqual(texts, wanted);
       else assert.match(texts.join('\n'), wanted);
     });
+  }
+
+  hasTitle(wanted) {
+    return eventually(async () => assert.match(await this.page.title(), wanted));
   }
 
   async press(...keys) {

@@ -1,6 +1,6 @@
 // The cluster of `leasehold dev` that the page looks at.
 
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import https from 'node:https';
 import { json } from 'node:stream/consumers';
@@ -12,6 +12,7 @@ const dir = process.env.LEASEHOLD_DEV_DIR;
 export const patience = 60_000;
 export const full = process.env.LEASEHOLD_E2E_PAGE === 'full';
 export const file = (name) => readFileSync(`${dir}/${name}`, 'utf8').trim();
+export const input = (name) => JSON.parse(readFileSync(`${process.env.LEASEHOLD_E2E_PAGE_INPUTS}/${name}`)); // see writePageInputs
 
 // The balancer, then node 1 and so on.
 export const servers = file('kubeconfig').match(/https:\/\/127\.0\.0\.1:\d+/g);
@@ -19,9 +20,11 @@ export const servers = file('kubeconfig').match(/https:\/\/127\.0\.0\.1:\d+/g);
 const agent = new https.Agent({ ca: file('ca.crt'), keepAlive: true });
 const authorization = `Bearer ${file('admin.token')}`;
 
+const patchType = (body) => Array.isArray(body) ? 'application/json-patch+json' : 'application/apply-patch+yaml';
+
 // call asks node 1, which no check stops while it writes. All calls may be repeated, and are during an election.
 export async function call(method, path, body, done = []) {
-  const headers = { authorization, 'content-type': method === 'PATCH' ? 'application/apply-patch+yaml' : 'application/json' };
+  const headers = { authorization, 'content-type': method === 'PATCH' ? patchType(body) : 'application/json' };
   for (const deadline = Date.now() + patience; ; await sleep(100)) {
     try {
       const answer = await new Promise((resolve, reject) => {
@@ -50,6 +53,14 @@ export function hold(key, holderIdentity, { renewed = Date.now(), acquired = ren
     spec: { holderIdentity, acquireTime: acquired === null ? undefined : stamp(acquired), renewTime: stamp(renewed), leaseDurationSeconds: seconds },
   });
 }
+
+// evict patches a lease as the documentation says for a stuck holder.
+export function evict(key) {
+  const [namespace, name] = key.split('/');
+  return call('PATCH', `${leasesOf(namespace)}/${name}?fieldManager=kubectl-patch`, [{ op: 'replace', path: '/spec/holderIdentity', value: 'evicted' }]);
+}
+
+export const startLock = (...args) => spawn(process.env.LEASEHOLD, ['lock', '--kubeconfig', `${dir}/kubeconfig`, ...args], { stdio: 'ignore' });
 
 export function remove(key) {
   const [namespace, name] = key.split('/');

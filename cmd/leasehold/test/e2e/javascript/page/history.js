@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inTab, timed } from './browser.js';
-import { create, full, hold, overflowHistory, stamp } from './cluster.js';
+import { create, evict, full, hold, overflowHistory, remove, stamp } from './cluster.js';
 
 const holders = '#periods li > :first-child', times = '#periods li > :last-child';
 
@@ -28,6 +28,21 @@ export default {
     await hold('hands/lock', 'e');
     await tab.sees(holders, ['e', 'nobody', 'd', 'nobody', 'c', 'b', 'a']);
     await tab.sees('#periods .expired', ['nobody']);
+    await tab.sees('.ending', ['released', 'expired', 'taken away before it expired', 'taken away before it expired']);
+    await remove('hands/lock');
+    await tab.sees('.ending', /^deleted\nreleased/);
+  }),
+
+  'an evicted holder keeps its term, also for a tab that is opened later': inTab(async (tab, page) => {
+    await hold('evict/lock', 'stuck', { acquired: Date.now() - 2640_000, renewed: Date.now() - 1200_000 });
+    await tab.open('namespace=evict&lease=evict/lock');
+    await evict('evict/lock');
+    for (const reload of [false, true]) {
+      if (reload) await page.reload().then(() => tab.signIn());
+      await tab.sees('#periods li > :not(:last-child)', /^evicted\n\d+ s\nstuck\n44 min\ntaken away before it expired$/);
+      await tab.sees('.since, .state', /^\n?evicted, 30 min left$/);
+    }
+    await remove('evict/lock');
   }),
 
   'Events reach back beyond the watch history': inTab(async (tab) => {
@@ -47,6 +62,6 @@ export default {
     }
     await tab.open('lease=past/lock');
     await tab.sees(holders, ['d', 'c', 'nobody', '<b>', 'a']);
-    await tab.sees('#periods li:last-child span', ['a', 'at most 2 min', `${clock(0)} – ${clock(100)}, from Events`]);
+    await tab.sees('#periods li:last-child span', ['a', 'at most 2 min', 'not known how it ended', `${clock(0)} – ${clock(100)}, from Events`]);
   }),
 };

@@ -20,8 +20,8 @@ export default {
     await recorded('jobs/running', 'host3', record({ exitStatus: 1, finished: stamp(began - 1000) }), { renewed: Date.now() });
     await hold('jobs/old', 'host3', { renewed: began - 3e8, annotations: { 'leasehold/once': 'monday' } });
     await tab.open('namespace=jobs');
-    await tab.sees('#rows b', ['died', 'failed', 'lost', 'cleared', 'old', 'untidy', 'running', 'good']);
-    await tab.sees('.state', /^expired .*\nrun failed .*\nlease lost .*\nno result .*\nno result 3 days ago\nleft processes .*\non time\nreleased .*$/);
+    await tab.sees('#rows b', ['died', 'old', 'failed', 'lost', 'cleared', 'untidy', 'running', 'good']);
+    await tab.sees('.state', /^expired .*\nexpired 3 days ago\nrun failed .*\nlease lost .*\nno result .*\nleft processes .*\non time\nreleased .*$/);
     await tab.sees('[data-kind=job], [data-kind=free]', ['Job problems 6', 'Unused 0']);
     assert.match(await page.title(), /6 job problems/);
     for (const [name, facts] of Object.entries({
@@ -37,9 +37,15 @@ export default {
       await page.click(`[data-key="jobs/${name}"]`);
       await tab.sees('dt, dd', facts);
     }
+    const ago = (hours) => stamp(Date.now() - hours * 3600_000);
+    await recorded('jobs/old', 'host3', record({ started: ago(13), finished: ago(11) }), { renewed: began - 3e8 });
+    await tab.sees('dt, dd', /Started\n\d{4}-.*\nFinished\n\d{4}-/); // both have a date if one needs it
+    await page.fill('#find', 'host2 lost');
+    await tab.sees('.holder', ['ran on host2']);
+    await page.fill('#find', '');
     await page.click('[data-kind=job]');
     assert.equal(lock('failed', 'true'), 0);
-    await tab.sees('#rows b', ['died', 'lost', 'cleared', 'old', 'untidy']);
+    await tab.sees('#rows b', ['died', 'old', 'lost', 'cleared', 'untidy']);
     for (const name of ['died', 'lost', 'cleared', 'old', 'untidy']) await remove(`jobs/${name}`);
   }),
 
@@ -69,6 +75,7 @@ export default {
     await page.click('[data-kind=vacant]');
     await hold('work/dead', 'host2', monitor('true'));
     await tab.sees('#rows b', ['down']);
+    await hold('work/down', '', monitor('false'));
     for (const name of ['down', 'crashing', 'evicted']) await remove(`work/${name}`);
   }),
 

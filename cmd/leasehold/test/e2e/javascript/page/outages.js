@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { eventually, inTab, isWatch, timed } from './browser.js';
-import { follower, full, hold, overflowHistory, remove, restart, servers, signal } from './cluster.js';
+import { follower, full, hold, overflowHistory, remove, restart, servers, signal, startLock } from './cluster.js';
 
 const outage = (name, recover) => inTab(async (tab, page) => {
   const k = await follower(), seconds = full ? 30 : 3000;
@@ -27,18 +28,20 @@ const outage = (name, recover) => inTab(async (tab, page) => {
   assert.equal(tab.lists(), lists);
 });
 
-// While the tab is hidden, a lease is deleted and `expire` makes the next watch fail.
+// While the tab's watches fail, a lease is deleted and `expire` makes the next watch fail.
 const expiry = (expire) => inTab(async (tab, page) => {
   await hold('gone/deleted', 'a');
   await hold('gone/kept', 'a');
   await tab.open('namespace=gone');
   await tab.sees('#rows b', ['deleted', 'kept']);
-  await tab.setHidden(true);
-  assert.match(await page.title(), /^Paused/);
+  const cut = (route) => route.abort();
+  await page.route(isWatch, cut);
+  await Promise.all([page.waitForEvent('requestfailed', (request) => isWatch(new URL(request.url()))), page.dispatchEvent('#again', 'click')]);
   const lists = tab.lists();
   await remove('gone/deleted');
   await expire(page);
-  await tab.setHidden(false);
+  await page.unroute(isWatch, cut);
+  await page.dispatchEvent('#again', 'click');
   await tab.sees('#rows b', ['kept']);
   await hold('gone/kept', 'b');
   await tab.sees('#why, .holder', ['b']);
@@ -46,6 +49,37 @@ const expiry = (expire) => inTab(async (tab, page) => {
 });
 
 const slow = {
+  'a lost quorum is named, also behind the load balancer': inTab(async (tab) => {
+    await tab.open('', servers[0]);
+    for (const k of [2, 3]) signal(k, 'SIGKILL');
+    try {
+      await tab.sees('#verdict', /cluster has no quorum/);
+      await tab.sees('#why', /cluster has no quorum/);
+    } finally {
+      await Promise.all([2, 3].map(restart));
+    }
+    await tab.sees('#live', /^Live/);
+  }),
+
+  'the history says that a killed lock has expired': inTab(async (tab) => {
+    await once(startLock('-n', 'killed', 'x', '--', 'true'), 'exit');
+    const locks = [startLock('-n', 'killed', 'x', '--', 'sleep', '300')];
+    try {
+      await tab.open('namespace=killed&lease=killed/x');
+      await tab.sees('.state', ['on time']);
+      const killed = await tab.page.getAttribute('.holder', 'title');
+      locks.push(startLock('-n', 'killed', 'x', '--', 'sleep', '300'));
+      locks[0].kill('SIGKILL');
+      await eventually(async () => assert.notEqual(await tab.page.getAttribute('.holder', 'title'), killed));
+      await tab.sees('.ending', ['expired', 'released; succeeded']);
+      await tab.page.reload();
+      await tab.signIn();
+      await tab.sees('.ending', ['expired', 'released; succeeded']);
+    } finally {
+      for (const lock of locks) lock.kill();
+    }
+  }),
+
   'time stands still while the node hangs': outage('SIGSTOP', (k) => signal(k, 'SIGCONT')),
 
   'a version that the cluster has not reached takes a new list': inTab(async (tab, page) => {
@@ -65,6 +99,20 @@ export default {
   '410 as an event takes one list': expiry(overflowHistory),
   // Nodes send 410 only as an event.
   '410 as a status takes one list': expiry((page) => page.route(isWatch, (route) => route.fulfill({ status: 410, json: {} }), { times: 1 })),
+
+  'a failed request does not blame one node': inTab(async (tab, page) => {
+    const message = 'read barrier: no quorum of the cluster responded in time: no leader is known';
+    for (const [respond, wanted] of [
+      [(route) => route.fulfill({ status: 503, json: { message } }), /^The cluster has no quorum, or the node is cut off/],
+      [(route) => route.abort('connectionreset'), /^No response: the cluster has no quorum, or this address/], // as a load balancer does
+    ]) {
+      await page.route(/\/apis\/|\/v1\/members/, respond);
+      await page.goto('about:blank');
+      await tab.load();
+      await tab.sees('#verdict', wanted);
+      await tab.sees('#progress', wanted);
+    }
+  }),
 
   'a killed follower is named, and one watch follows the other': inTab(async (tab) => {
     const k = await follower();

@@ -1,4 +1,4 @@
-# plain-user has the least that the page needs, in one namespace.
+# plain-user and oidc:alice have the least that the page needs, in one namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: reader, namespace: team}
@@ -11,3 +11,4 @@ metadata: {name: reader, namespace: team}
 roleRef: {kind: Role, name: reader}
 subjects:
 - {kind: User, name: plain-user}
+- {kind: User, name: "oidc:alice"}

@@ -1,10 +1,33 @@
 import assert from 'node:assert/strict';
 import { inTab } from './browser.js';
-import { hold, remove } from './cluster.js';
+import { full, hold, remove } from './cluster.js';
 
 const ago = (seconds) => Date.now() - seconds * 1000;
 
+const nightly = {
+  'a second click reverses the order, and empty cells stay last': inTab(async (tab, page) => {
+    await hold('sorted/empty', '');
+    await hold('sorted/new', 'a', { acquired: ago(60) });
+    await hold('sorted/old', 'b', { acquired: ago(600) });
+    await tab.open('namespace=sorted');
+    for (const column of ['holder', 'since']) {
+      for (const names of [['new', 'old', 'empty'], ['old', 'new', 'empty']]) {
+        await page.click(`[data-sort=${column}]`);
+        await tab.sees('#rows b', names);
+      }
+    }
+  }),
+
+  'a link scrolls to its row': inTab(async (tab, page) => {
+    await Promise.all(Array.from({ length: 60 }, (_, i) => hold(`linked/lock-${10 + i}`, 'a')));
+    await tab.open('namespace=linked&lease=linked/lock-60');
+    await tab.sees('.open b', ['lock-60']);
+    assert.ok(await page.$eval('.open', (row) => row.getBoundingClientRect().top > 0 && row.getBoundingClientRect().bottom <= innerHeight));
+  }),
+};
+
 export default {
+  ...full && nightly,
   'trouble comes first, by the clock of the node': inTab(async (tab, page) => {
     await hold('order/abandoned', 'a', { renewed: ago(300_000) });
     await hold('order/free', '');
@@ -38,6 +61,37 @@ export default {
     await page.click('[data-kind=free]');
     await tab.sees('#rows b', ['forgotten', 'abandoned']);
     await remove('counts/crashed');
+  }),
+
+  'the button of a holder lists what it holds now': inTab(async (tab, page) => {
+    for (const [name, holder] of Object.entries({ a: 'worker-7', b: 'worker-7', c: 'worker-70', 'worker-7': 'other' })) await hold(`same/${name}`, holder);
+    await hold('same/expired', 'worker-7', { renewed: ago(300_000) });
+    await tab.open('namespace=same&lease=same/a');
+    await tab.sees('#same', ['Show all 2 that worker-7 holds']);
+    await page.click('#same');
+    await tab.sees('#rows b', ['a', 'b']);
+    await page.click('#only');
+    await tab.sees('#rows b', ['a', 'b', 'c', 'worker-7', 'expired']);
+  }),
+
+  'the namespace changes without another sign-in': inTab(async (tab, page) => {
+    await hold('first/a', 'a');
+    await hold('second/b', 'b');
+    await tab.open('namespace=frist');
+    await tab.sees('#noleases', /no leases in the namespace frist/);
+    await page.fill('#scope', 'first');
+    await tab.press('Enter');
+    await tab.sees('#rows a', ['first/a']);
+    await page.evaluate(() => { location.hash = 'namespace=second'; });
+    await tab.sees('#rows a', ['second/b']);
+    await page.goBack();
+    await tab.sees('#rows a', ['first/a']);
+    assert.equal(await page.inputValue('#scope'), 'first');
+    await page.fill('#scope', '');
+    await tab.press('Enter');
+    await tab.sees('#rows a', /^(?!first\/)/m);
+    await page.fill('#find', 'second/b');
+    await tab.sees('#rows a', ['second/b']);
   }),
 
   'the keyboard is enough': inTab(async (tab, page) => {
