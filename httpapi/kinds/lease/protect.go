@@ -11,7 +11,7 @@ import (
 // A contender that starts after a Lease was deleted, freed or shortened cannot know that its holder still works. So the server protects
 // the holders of leasehold lock and leaselock.Lead. These are the only rules of this package that kube-apiserver does not have.
 
-// Placeholder is the holder to which docs/operations/lease-history.md gives the Lease of a stuck one.
+// Placeholder is the holder to which docs/operations/leases.md gives the Lease of a stuck one.
 const Placeholder = "evicted"
 
 // CheckDelete returns an error if current has a protected holder.

@@ -87,7 +87,7 @@ func metricReference(t *testing.T) string {
 		"first event.\n" +
 		metricTable("The node and its log", "A gauge whose description starts with \"Whether\" is 1 for yes and 0 for no.", describeMetrics(t, node)) +
 		metricTable("Requests, objects and watches", "Metrics without the prefix `leasehold_` have the same names as in kube-apiserver.", describeMetrics(t, api)) +
-		metricTable("Holders of Leases", "See [Lease history](../operations/lease-history.md) and [Alert on a missing leader or job](../operations/lease-alerts.md).", describeMetrics(t, holders.New(nil, "", nil))) +
+		metricTable("Holders of Leases", "See [Lease history](../operations/leases.md#find-out-who-held-a-lease) and [Alert on a missing leader or job](../operations/leases.md#alert-on-a-missing-leader-or-job).", describeMetrics(t, holders.New(nil, "", nil))) +
 		metricTable("The etcd port", "These metrics require `--etcd-listen`.", describeMetrics(t, etcdPort)) +
 		metricTable("Live migration", "These metrics require `--etcd-listen`.", describeMetrics(t, etcd.NewMover(etcd.MoveConfig{}))) +
 		metricTable("Files, clocks, backups and the audit log", "The backup metrics require `--backup-dir`, and the audit metrics require `--audit-log-path`.",

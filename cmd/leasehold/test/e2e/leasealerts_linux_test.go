@@ -30,7 +30,7 @@ func TestLeaseAlertsFireOnlyWhenNobodyIsWorking(t *testing.T) {
 	}
 	c := startCluster(t)
 	commands := func(heading string, block int) string {
-		return section(t, "lease-alerts.md", heading).Blocks("sh")[block].Text
+		return section(t, "leases.md", heading).Blocks("sh")[block].Text
 	}
 	lock := func(lease string, command ...string) *exec.Cmd {
 		return exec.Command(leasehold, append([]string{"lock", lease, "--kubeconfig", c.path("kubeconfig"), "--"}, command...)...)
@@ -107,8 +107,8 @@ func TestTheMonitoringOfALeakEndsWhetherOrNotItWasDeleted(t *testing.T) {
 	c := newCluster(t, t.TempDir(), devtest.Ports(t))
 	c.size = 1
 	c.start(unpublished, "--quota-bytes=2097152")
-	cleanUp := section(t, "lease-alerts.md", "Clean up after a leak").Blocks("sh")
-	deleteAll := section(t, "inspect-leases.md", "Delete expired Leases").Blocks("sh")[0].Text
+	cleanUp := section(t, "leases.md", "Clean up after a leak").Blocks("sh")
+	deleteAll := section(t, "leases.md", "Delete expired Leases").Blocks("sh")[0].Text
 	create := func(namespace, prefix string, count int) {
 		config := c.config(t, "node-1")
 		config.QPS = -1
@@ -188,7 +188,7 @@ tests:
       - {alertname: BackupMissing, eval_time: 25h, exp_alerts: []}
       - {alertname: BackupMissing, eval_time: 27h, exp_alerts: [{exp_labels: {severity: critical, cluster: main}}]}
 `
-	dir, rule := t.TempDir(), section(t, "lease-alerts.md", "Monitor a job").Code("yaml", "groups:\n")
+	dir, rule := t.TempDir(), section(t, "leases.md", "Monitor a job").Code("yaml", "groups:\n")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "rules.yaml"), []byte(rule), 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "cases.yaml"), []byte(cases), 0o600))
 	out, err := exec.Command("promtool", "test", "rules", filepath.Join(dir, "cases.yaml")).CombinedOutput()
@@ -219,7 +219,7 @@ func TestElectorsKeepTheMonitoringLabel(t *testing.T) {
 
 // watchLeaseAlerts starts a Prometheus that also has the page's rule for a job.
 func (c *cluster) watchLeaseAlerts() prometheus {
-	own := strings.TrimPrefix(section(c.t, "lease-alerts.md", "Monitor a job").Code("yaml", "groups:\n"), "groups:\n")
+	own := strings.TrimPrefix(section(c.t, "leases.md", "Monitor a job").Code("yaml", "groups:\n"), "groups:\n")
 	rules, interval, wait := monitoringFile(c.t, "rules.yaml")+own, "15s", 12*time.Minute
 	if os.Getenv("LEASEHOLD_E2E_ALERTS") != "real" {
 		rules, interval, wait = shortened(rules, "4s"), "1s", patience

@@ -18,7 +18,7 @@ import (
 func TestEveryNodeLogsEachChangeOfHolderOnce(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	example := section(t, "lease-history.md", "Find out who held a Lease").Blocks("sh")[0]
+	example := section(t, "leases.md", "Find out who held a Lease").Blocks("sh")[0]
 	awaitLine := func(k int, text string) {
 		require.Eventually(t, func() bool { return strings.Contains(c.file(nodeName(k), "log"), text) }, patience, 50*time.Millisecond)
 	}
@@ -64,7 +64,7 @@ func TestAStuckHolderStopsBeforeAStandbyStarts(t *testing.T) {
 	standby := job("standby")
 
 	var script string
-	for _, block := range section(t, "lease-history.md", "Take a Lease from a stuck holder").Blocks("sh") {
+	for _, block := range section(t, "leases.md", "Take a Lease from a stuck holder").Blocks("sh") {
 		script += block.Text
 	}
 	c.bash(script)
