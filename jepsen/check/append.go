@@ -1,10 +1,6 @@
 package check
 
-import (
-	"slices"
-
-	"github.com/leasehold/leasehold/jepsen/history"
-)
+import "slices"
 
 // judgeAppends judges the elements of objects in the order of revisions. Each version has the elements of the version before, followed by
 // at most the one that its writer appended. So each read sees a prefix of what later reads see.
@@ -26,7 +22,7 @@ func judgeAppends(l *log) Result {
 }
 
 func (r *reporter) judgeElements(e *entry) {
-	if e.writer == nil && e.prev == nil || e.writer != nil && e.writer.F == history.Delete {
+	if e.writer == nil && e.prev == nil || e.mark {
 		return // the object's creation is not on record, or a delete only marked it
 	}
 	var before, added []string

@@ -49,11 +49,14 @@ type object struct {
 	key     string
 	entries []*entry     // by revision
 	ops     []*operation // that name it, by the time of the call
+	deletes []*operation // that may have marked it for deletion
 	written bool         // operations of the history write it
 	elected bool         // it is a lease that electors hold
 	foreign bool         // it has writers, such as electors, whose writes are not in the history
 	// unplaced are the writes whose outcome or revision is unknown, by the time of the call. The object is uncertain from the first on.
-	unplaced []*operation
+	unplaced      []*operation
+	effects       map[effect]*operation // the first unplaced write that can have each effect
+	firstModifier *operation            // the first unplaced write that is not a delete, or nil
 	// finalEntries has the last entry of each uid.
 	finalEntries map[string]*entry
 }
@@ -73,41 +76,22 @@ type entry struct {
 	*history.Version
 	object       *object
 	writer       *operation // nil if it is unknown
+	author       *operation // if it may be the mark of a version that no client saw: the write whose content it has
 	prev, next   *entry     // of the same object
 	seen         int64      // time of the first answer or event that showed it
 	line         int64      // history line of that call or event
 	currentUntil uint64     // the greatest revision of the store at which the object certainly was still at this version
 	by           source
 	deleted      bool // the entry is a deletion
+	mark         bool // the entry is the mark that a delete puts on an object with finalizers
 	disputed     bool // two clients saw different things in this revision
 }
 
 // exists reports whether the object exists after an entry.
 func (e *entry) exists() bool { return e != nil && !e.deleted }
 
-// certain reports whether no unplaced write can have taken effect between an entry and the one before it.
-func (e *entry) certain() bool {
-	if !e.object.uncertain(e.seen) {
-		return true
-	}
-	follows := func(op *operation) bool {
-		return op.F != history.Delete && op.Invoked < e.seen && position{last: e.prev}.accepts(op)
-	}
-	return e.keepsUID() && !e.object.foreign && !slices.ContainsFunc(e.object.unplaced, follows)
-}
-
 // keepsUID reports whether an entry has the uid of the version before it, so that the object was not deleted in between.
 func (e *entry) keepsUID() bool { return e.prev.exists() && e.UID != "" && e.UID == e.prev.UID }
-
-// uncertain reports whether a write whose outcome is unknown may have changed the object before a time.
-func (o *object) uncertain(before int64) bool {
-	return len(o.unplaced) > 0 && o.unplaced[0].Invoked < before
-}
-
-// mayBeModified reports whether an unplaced write other than a delete was called before a time.
-func (o *object) mayBeModified(before int64) bool {
-	return slices.ContainsFunc(o.unplaced, func(op *operation) bool { return op.F != history.Delete && op.Invoked < before })
-}
 
 // hasRevision reports whether one of the object's entries has a revision.
 func (o *object) hasRevision(revision uint64) bool {

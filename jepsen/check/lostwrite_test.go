@@ -26,7 +26,7 @@ func variedWorld(seed uint64) (*world, []string) {
 	cut := []int{0, 5, 20}[rng.IntN(3)]
 	w.habits = habits{
 		clientCount: clientCounts[rng.IntN(len(clientCounts))], otherWatches: min(watches, 1) * 2, fullWatches: watches / 2,
-		finalLists: rng.IntN(2), cutBefore: cut, cutAfter: cut, oldGets: true, keys: worldKeys[:1+rng.IntN(3)],
+		finalLists: rng.IntN(2), cutBefore: cut, cutAfter: cut, oldGets: true, keys: worldKeys[:1+rng.IntN(3)], patchGroups: true,
 	}
 	return w, []string{watchKinds[watches], text(uint64(w.clientCount)) + " clients", text(uint64(cut)) + "% cut"}
 }
@@ -73,6 +73,8 @@ func (l *loss) witnesses(h *history.History, write *history.Operation) (kinds []
 		case old.Key == "" && (op.F == history.Create || op.F == history.Put),
 			old.Key != "" && v.UID == old.UID && (write.F == history.Delete || in.RevisionNumber() == old.Revision):
 			kinds = append(kinds, "write")
+		case op.F == history.Patch && v.UID == old.UID && showsLostContent(h, write, &op):
+			kinds = append(kinds, "content")
 		}
 		if op.Listed() && in.Revision == "" && in.Listing == "" && in.Group == "" && within(in, &history.Version{Key: key}) {
 			i := slices.IndexFunc(op.Answer.Items, func(item history.Version) bool { return item.Key == key })
@@ -84,6 +86,19 @@ func (l *loss) witnesses(h *history.History, write *history.Operation) (kinds []
 	return kinds
 }
 
+// showsLostContent reports whether a later patch returned the object without the element of a lost write, or with another group that no
+// write can have set since.
+func showsLostContent(h *history.History, lost, patch *history.Operation) bool {
+	in, v := lost.Request, patch.Version()
+	if in.Append != "" {
+		return !slices.Contains(v.Elements, in.Append)
+	}
+	mayHaveSet := func(op history.Operation) bool {
+		return op.Request.Key == in.Key && op.Request.Group == v.Group && op.Outcome != history.Fail && op.Returned > lost.Invoked && op.Invoked < patch.Returned
+	}
+	return in.Group != "" && !slices.ContainsFunc(h.Operations, mayHaveSet)
+}
+
 func mainChecker(h *history.History) check.Report {
 	return check.Judge(h, check.Options{LinearOperations: -1})
 }
@@ -91,6 +106,7 @@ func mainChecker(h *history.History) check.Report {
 func TestNeitherCheckerRejectsACorrectHistory(t *testing.T) {
 	for seed := range uint64(5 * histories(t)) {
 		w, habits := variedWorld(seed)
+		w.finalizers = seed%2 == 1
 		h := build(t, w.run(400))
 		report := mainChecker(h)
 		require.Equal(t, check.Pass, report.Verdict, "seed %d, %q: %s", seed, habits, sentences(report))
@@ -134,7 +150,7 @@ func TestBothCheckersReportALostWrite(t *testing.T) {
 	}
 	t.Log(cases)
 	for _, name := range slices.Concat(watchKinds, []string{
-		"lost create", "lost update", "lost patch", "lost delete", "lost put", "get", "list", "404", "write",
+		"lost create", "lost update", "lost patch", "lost delete", "lost put", "get", "list", "404", "write", "content",
 		"1 clients", "5 clients", "0% cut", "20% cut", "skipped by porcupine",
 	}) {
 		assert.NotZero(t, cases[name], "no loss with a witness had: %s", name)

@@ -3,6 +3,7 @@ package check
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"github.com/leasehold/leasehold/jepsen/history"
 )
@@ -72,8 +73,20 @@ func (p position) accepts(op *operation) bool {
 
 // allows reports whether an entry can be the next change.
 func (p position) allows(e *entry) bool {
-	accepted := e.writer == nil || p.accepts(e.writer)
+	accepted := e.writer == nil || p.accepts(e.writer) && p.explainsContent(e)
 	return accepted && e.Revision > p.lastRevision() && (p.exists() || !e.deleted) && p.mayHaveUID(e.UID)
+}
+
+// explainsContent reports whether an entry that follows the position has kept all elements, and the fields that its writer left out.
+func (p position) explainsContent(e *entry) bool {
+	if e.deleted || !p.exists() || p.since == recreated {
+		return true
+	}
+	unexplained := func(f field) bool {
+		return e.writer.omits(f) && f.of(e.Version) != f.of(p.last.Version) && (p.since == unchanged || !e.mayInherit(f))
+	}
+	kept := e.Elements[:min(len(e.Elements), len(p.last.Elements))]
+	return slices.Equal(kept, p.last.Elements) && !slices.ContainsFunc(fields, unexplained)
 }
 
 // afterHidden returns the positions that a write without an entry can lead to if it takes effect.

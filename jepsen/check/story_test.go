@@ -15,7 +15,7 @@ const millisecond = 1_000_000
 
 // story writes a small history line by line. Each line comes a millisecond after the one before.
 type story struct {
-	t        *testing.T
+	t        testing.TB
 	builder  *history.Builder
 	now      int64
 	index    int64
@@ -25,7 +25,7 @@ type story struct {
 	lines    []history.Event
 }
 
-func newStory(t *testing.T) *story {
+func newStory(t testing.TB) *story {
 	return &story{t: t, builder: history.NewBuilder(), versions: make(map[uint64]history.Version), current: make(map[string]history.Version)}
 }
 

@@ -16,7 +16,9 @@ func judgeUncertain(l *log, reported map[string]bool) Result {
 	r := l.reporter("uncertain", "O1", "O2", "O3", "O4", "O5", "O7", "L1", "L2", "L3", "L4", "L5", "W8")
 	var objects []*object
 	for _, o := range l.objectsIn[""] {
-		unexplained := func(e *entry) bool { return e.disputed || e.writer == nil && !e.deleted }
+		unexplained := func(e *entry) bool {
+			return e.disputed || e.writer == nil && e.author == nil && !e.deleted && !e.mark
+		}
 		if len(o.unplaced) > 0 && !o.foreign && !reported[o.key] && !slices.ContainsFunc(o.entries, unexplained) {
 			objects = append(objects, o)
 		}
@@ -67,7 +69,7 @@ func (l *log) steps(o *object, snapshots []*sighting) (steps []*step) {
 	return steps
 }
 
-// operation returns the operation of a step. It is nil for initial events, and for a deletion that several deletes may have made.
+// operation returns the operation of a step. It is nil for initial events, and for a deletion or mark that several deletes may have made.
 func (s *step) operation() *operation {
 	switch {
 	case s.entry != nil:

@@ -37,7 +37,7 @@ func (b *logBuilder) resolveUnknown() {
 		default:
 			b.undecided++
 			if op.object != nil {
-				op.object.unplaced = append(op.object.unplaced, op)
+				op.object.addUnplaced(op)
 			}
 		}
 	}

@@ -13,6 +13,7 @@ type logBuilder struct {
 	resent   map[string]bool     // IDs that a write without a change sent again
 	reported map[*operation]bool // writes that findWriter has reported
 	reused   map[string]*entry   // by the uid of a deleted object: another change that has the revision of the deletion
+	repeats  []*entry            // that have the ID of an earlier entry, and may be its mark
 }
 
 // observation is one client's view of a revision.
@@ -40,7 +41,10 @@ func buildLog(h *history.History, options Options) (*log, Result) {
 		writers: make(map[string]*operation, len(h.Operations)/2), objects: make(map[string]*object), byRevision: make(map[uint64]*entry, len(h.Operations)/2),
 		entriesIn: make(map[string][]*entry), objectsIn: make(map[string][]*object),
 	}
-	b := &logBuilder{l.reporter("versions", "V1", "V2", "V5", "A1", "A2", "A3", "A4"), electedKeys(h), make(map[string]bool), make(map[*operation]bool), make(map[string]*entry)}
+	b := &logBuilder{
+		reporter: l.reporter("versions", "V1", "V2", "V5", "A1", "A2", "A3", "A4"), elected: electedKeys(h),
+		resent: make(map[string]bool), reported: make(map[*operation]bool), reused: make(map[string]*entry),
+	}
 	for i := range h.Operations {
 		b.addOperation(&operation{Operation: &h.Operations[i]})
 	}
@@ -51,6 +55,7 @@ func buildLog(h *history.History, options Options) (*log, Result) {
 	b.findDeleters()
 	l.index()
 	l.findCovered()
+	b.findMarkers()
 	b.resolveUnknown()
 	b.result.Checked = len(l.entries)
 	b.tested("V1", "V2", "A1", "A2", "A3", "A4")
@@ -75,6 +80,9 @@ func (b *logBuilder) addOperation(op *operation) {
 		op.object = b.object(key)
 		op.object.ops = append(op.object.ops, op)
 		op.object.written = op.object.written || history.Writes(op.F)
+		if op.marked() || op.F == history.Delete && op.Outcome == history.Info {
+			op.object.deletes = append(op.object.deletes, op)
+		}
 	}
 	if op.Answer != nil && op.Answer.Malformed != "" {
 		b.broke("V1", op.proof(), "%s got a malformed response: %s", op, op.Answer.Malformed)
@@ -98,12 +106,11 @@ func (b *logBuilder) addOperation(op *operation) {
 func (b *logBuilder) addAcks() {
 	for _, op := range b.ops {
 		v := op.Version()
-		if v == nil || v.Revision == 0 || !history.Writes(op.F) || op.Request.Same {
+		if v == nil || v.Revision == 0 || !history.Writes(op.F) || op.Request.Same || op.marked() {
 			continue
 		}
 		switch e := b.add(observation{Version: v, deleted: op.removed(), by: byAck, time: op.Returned, line: op.Index, op: op}); {
 		case e == nil:
-		case op.F == history.Delete && !op.removed() && e.writer != nil: // the object was already marked for deletion
 		case op.F == history.Delete:
 			e.setWriter(op)
 		case e.writer != op && !e.disputed:
@@ -115,7 +122,7 @@ func (b *logBuilder) addAcks() {
 
 func (b *logBuilder) addReads() {
 	for _, op := range b.ops {
-		if v := op.Version(); v != nil && v.Revision > 0 && (op.F == history.Get || op.Request.Same) {
+		if v := op.Version(); v != nil && v.Revision > 0 && (op.F == history.Get || op.Request.Same || op.marked()) {
 			b.add(observation{Version: v, by: byRead, time: op.Returned, line: op.Index, op: op})
 		} else if op.Listed() {
 			for i := range op.Answer.Items {
@@ -166,7 +173,7 @@ func (b *logBuilder) add(o observation) *entry {
 	}
 	e := &entry{Version: o.Version, object: b.object(o.Key), seen: o.time, line: o.line, by: o.by, deleted: o.deleted}
 	b.entries, b.byRevision[e.Revision] = append(b.entries, e), e
-	if !o.deleted && (o.op == nil || o.op.F != history.Delete) {
+	if !o.deleted {
 		b.findWriter(e, o)
 	}
 	return e

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -11,10 +12,7 @@ import (
 // the stream must have delivered each matching change once, in order, with the right type and content.
 func judgeWatches(l *log) Result {
 	r := l.reporter("watch", "W1", "W2", "W3", "W4", "W5", "W6", "W7", "W8", "W9", "W10", "D5")
-	var deletes []*operation // the unplaced ones that were acknowledged with a uid
-	for _, o := range l.objectsIn[""] {
-		deletes = append(deletes, slices.DeleteFunc(slices.Clone(o.unplaced), func(op *operation) bool { return op.removedUID() == "" })...)
-	}
+	deletes := l.unplacedDeletes()
 	for _, s := range l.h.Streams {
 		w := &watchCheck{reporter: r, stream: &s, scope: scopeOf(s.Request), name: describeWatch(&s)}
 		if s.Outcome == history.Fail && s.Answer != nil && s.Answer.Code == 410 {
@@ -28,11 +26,23 @@ func judgeWatches(l *log) Result {
 			findings := len(r.result.Findings)
 			w.judge()
 			if len(r.result.Findings) == findings { // otherwise the stream's range is in doubt
-				w.judgeDeletes(deletes)
+				w.judgeDeletes(deletes[w.scope.key])
 			}
 		}
 	}
 	return r.done()
+}
+
+// unplacedDeletes returns the unplaced deletes that were acknowledged with a uid, by the key of a scope and sorted by the time of the answer.
+func (l *log) unplacedDeletes() map[string][]*operation {
+	deletes := make(map[string][]*operation)
+	for key, objects := range l.objectsIn {
+		for _, o := range objects {
+			deletes[key] = append(deletes[key], slices.DeleteFunc(slices.Clone(o.unplaced), func(op *operation) bool { return op.removedUID() == "" })...)
+		}
+		slices.SortStableFunc(deletes[key], func(a, b *operation) int { return cmp.Compare(a.Returned, b.Returned) })
+	}
+	return deletes
 }
 
 // watchCheck judges one stream.
@@ -163,7 +173,7 @@ func (w *watchCheck) mustDeliver(e *entry) bool {
 	return w.scope.group == "" || w.scope.matches(e) || w.scope.matches(e.prev) && e.certain()
 }
 
-// judgeDeletes judges that the stream delivered those of some unplaced deletes that were certainly in its range and its selection.
+// judgeDeletes judges that the stream delivered those unplaced deletes of its scope that were certainly in its range and its selection.
 func (w *watchCheck) judgeDeletes(deletes []*operation) {
 	if len(deletes) == 0 || w.last == 0 {
 		return
@@ -175,9 +185,12 @@ func (w *watchCheck) judgeDeletes(deletes []*operation) {
 		}
 	}
 	since, until := w.firstReached(w.start), w.notBeyondUntil(w.last)
+	earliest := min(since, w.notBeyondUntil(w.start)) // a delete that was acknowledged before this time precedes the stream's start
+	deletes = deletes[search(deletes, func(op *operation) bool { return op.Returned >= earliest }):]
+	deletes = deletes[:search(deletes, func(op *operation) bool { return op.Returned >= until })]
 	for _, op := range deletes {
 		event, final := lastEvent[op.removedUID()], op.object.finalEntries[op.removedUID()]
-		if event == "DELETED" || op.Returned >= until || !w.scope.contains(op.object.key) {
+		if event == "DELETED" {
 			continue
 		}
 		existedAfterStart := since < op.Invoked || final != nil && w.start <= final.Revision

@@ -26,6 +26,7 @@ type world struct {
 	lost    []*client // calls without an answer that may still take effect
 	streams []*streamer
 	local   map[string]uint64 // by node, the revision of its cache
+	marked  map[string]bool   // by uid
 	named   int
 }
 
@@ -36,6 +37,8 @@ type habits struct {
 	// cutBefore and cutAfter are the percentages of writes that lose their connection before and after they take effect.
 	cutBefore, cutAfter int
 	oldGets             bool // some gets name a resourceVersion
+	finalizers          bool // a delete only marks an object that has elements
+	patchGroups         bool // some patches set the group
 	// loses reports whether the server acknowledges a write without storing it. If it is not nil, the history need not be legal.
 	loses func(c *client) bool
 }
@@ -76,6 +79,7 @@ func newWorld(seed uint64) *world {
 	return &world{
 		habits: habits{keys: worldKeys, clientCount: 5, fullWatches: 3, otherWatches: 4, finalLists: 2, cutBefore: 5, cutAfter: 3},
 		rng:    rand.New(rand.NewPCG(seed, 99)), revision: 1000, current: make(map[string]history.Version), local: make(map[string]uint64),
+		marked: make(map[string]bool),
 	}
 }
 
@@ -229,6 +233,9 @@ func (w *world) choose(c *client) {
 	case n < 73:
 		in.ID = w.id()
 		in.Append = in.ID
+		if w.patchGroups && w.chance(60) {
+			in.Append, in.Group = "", []string{"red", "blue", ""}[w.rng.IntN(3)]
+		}
 		w.call(c, history.Patch, in)
 	case n < 76:
 		in.ID, in.Revision = w.id(), text(max(1, known.Revision))
@@ -349,8 +356,15 @@ func (w *world) effect(c *client) {
 		fail(404, "NotFound")
 	case f == history.Get:
 		ok(history.Answer{Version: &v})
-	case in.Same:
+	case in.Same, f == history.Delete && w.marked[v.UID]:
 		ok(history.Answer{Version: &v})
+	case f == history.Delete && w.finalizers && len(v.Elements) > 0:
+		w.revision++
+		mark := v
+		mark.Revision, mark.Digest = w.revision, w.revision*7919
+		w.marked[v.UID] = true
+		w.store(c, awaited, happened{w.now, "MODIFIED", v, mark})
+		ok(history.Answer{Version: &mark})
 	case f == history.Delete:
 		w.revision++
 		gone := v

@@ -21,15 +21,18 @@ func (b *logBuilder) findWriter(e *entry, o observation) {
 		}
 		return
 	}
-	var guarantee, sentence string
 	switch earlier := op.entry; {
-	case earlier != nil && b.resent[e.ID]:
-		guarantee, sentence = "V5", fmt.Sprintf("a no-op write created a new revision: %s repeats what %s had written in revision %d", e.name(), op, earlier.Revision)
-	case earlier != nil && e.object.foreign && earlier.object == e.object: // electors change the object and leave the ID on it
+	case earlier != nil && e.mayBeMarkOf(earlier):
+		b.repeats = append(b.repeats, e)
+	case earlier != nil && op.Outcome == history.Info && earlier.mayBeMarkOf(e):
+		earlier.writer = nil
+		e.setWriter(op)
+		b.repeats = append(b.repeats, earlier)
+	case earlier != nil && e.object.foreign && earlier.object == e.object && !b.resent[e.ID]: // electors change the object and leave the ID on it
 	case earlier != nil:
-		guarantee, sentence = "A1", fmt.Sprintf("a write was applied twice: %s created both %s and %s", op, earlier.name(), e.name())
+		b.reportRepeat(op, e)
 	case op.object != nil && op.object != e.object:
-		guarantee, sentence = "A1", fmt.Sprintf("a write changed the wrong object: %s created %s", op, e.name())
+		b.reportWriter("A1", op, e, fmt.Sprintf("a write changed the wrong object: %s created %s", op, e.name()))
 	default:
 		e.setWriter(op)
 		if op.Outcome == history.Fail && !b.reported[op] {
@@ -37,7 +40,20 @@ func (b *logBuilder) findWriter(e *entry, o observation) {
 			b.failedWithEffect(op, e)
 		}
 	}
-	if guarantee != "" && !b.reported[op] {
+}
+
+// reportRepeat reports a second entry with the ID of a write.
+func (b *logBuilder) reportRepeat(op *operation, e *entry) {
+	if b.resent[e.ID] {
+		b.reportWriter("V5", op, e, fmt.Sprintf("a no-op write created a new revision: %s repeats what %s had written in revision %d", e.name(), op, op.entry.Revision))
+		return
+	}
+	b.reportWriter("A1", op, e, fmt.Sprintf("a write was applied twice: %s created both %s and %s", op, op.entry.name(), e.name()))
+}
+
+// reportWriter reports an entry that a write should not have made, once for each write.
+func (b *logBuilder) reportWriter(guarantee string, op *operation, e *entry, sentence string) {
+	if !b.reported[op] {
 		b.reported[op] = true
 		b.broke(guarantee, between(op.Invoked, e.seen, e.line, op.Index).about(e.Key), "%s", sentence)
 	}
@@ -57,7 +73,7 @@ func (b *logBuilder) findDeleters() {
 	}
 	deletes := make(map[*object][]*operation)
 	for _, op := range b.ops {
-		if op.F != history.Delete || op.entry != nil || op.Outcome == history.OK && !op.removed() {
+		if op.F != history.Delete || op.entry != nil || op.marked() {
 			continue
 		}
 		if v := op.Version(); v != nil && byUID[v.UID] != nil {

@@ -22,7 +22,9 @@ func judgeWrites(l *log) Result {
 		if e.writer != nil {
 			r.tested(writeGuarantees[e.writer.F])
 			r.judgePreconditions(e)
-			r.judgeContent(e)
+		}
+		if op := cmp.Or(e.writer, e.author); op != nil {
+			r.judgeContent(e, op)
 		}
 		r.judgeUID(e, creations)
 	}
@@ -52,24 +54,32 @@ func (r *reporter) judgePreconditions(e *entry) {
 }
 
 // judgeContent judges that a version holds the values that its writer sent. Values that a patch leaves out must stay as they were.
-func (r *reporter) judgeContent(e *entry) {
-	op, want := e.writer, *e.writer.Request
-	switch op.F {
-	case history.Delete:
+func (r *reporter) judgeContent(e *entry, op *operation) {
+	if op.F == history.Delete {
 		return
-	case history.Patch:
-		if !e.certain() || !e.prev.exists() || e.prev.disputed {
-			return
-		}
-		want.Group, want.Holder = cmp.Or(want.Group, e.prev.Group), cmp.Or(want.Holder, e.prev.Holder)
-		if want.Append != "" { // the patch changes nothing else
-			want.Transitions = e.prev.Transitions
-		}
+	}
+	want := op.sent()
+	if op.omits(groupField) {
+		want.Group = e.origin(groupField).Group
+	}
+	if op.omits(holderField) {
+		want.Holder = e.origin(holderField).Holder
+	}
+	if op.omits(transitionsField) {
+		want.Transitions = e.origin(transitionsField).Transitions
 	}
 	if e.Group != want.Group || e.Holder != want.Holder || e.Transitions != want.Transitions {
 		r.broke(writeGuarantees[op.F], op.proof(), "wrong content was stored: %s should have stored group label %q, holder %q and leaseTransitions %d, but revision %d has group label %q, holder %q and leaseTransitions %d",
 			op, want.Group, want.Holder, want.Transitions, e.Revision, e.Group, e.Holder, e.Transitions)
 	}
+}
+
+// origin returns the version whose value a patch must have kept in a field that it left out. If nothing proves a difference, that is its own.
+func (e *entry) origin(f field) *history.Version {
+	if !e.prev.exists() || e.prev.disputed || f.of(e.Version) == f.of(e.prev.Version) || e.mayInherit(f) {
+		return e.Version
+	}
+	return e.prev.Version
 }
 
 // judgeUID judges that an object keeps its uid and creation time until it is deleted, and that no later object has the same uid (O6).
