@@ -26,7 +26,7 @@ type auditFile struct {
 	path     string
 	maxBytes int64
 	rotator  *lumberjack.Logger
-	pruned   bool // prune has been called
+	pruned   bool // prune has been called since the start and the last rotation
 	shared   bool // another process keeps the file open for writing, so waiting for it is useless
 }
 
@@ -39,14 +39,11 @@ func newAuditFile(config AuditConfig) *auditFile {
 	}
 }
 
-// Write appends lines to one file.
+// Write appends lines to one file. Only a full file is rotated: each rotation prunes a backup, so an error that caused one could erase them all.
 func (f *auditFile) Write(lines []byte) (int, error) {
 	f.awaitCopy()
-	if !f.pruned {
-		f.prune()
-	}
 	file, err := f.open(len(lines))
-	if errors.Is(err, errAuditFileFull) || errors.Is(err, fs.ErrPermission) { // logrotate may have created the file for another user
+	if errors.Is(err, errAuditFileFull) {
 		rotateErr := f.rotate()
 		if file, err = f.open(len(lines)); err != nil {
 			err = errors.Join(err, rotateErr)
@@ -54,6 +51,9 @@ func (f *auditFile) Write(lines []byte) (int, error) {
 	}
 	if err != nil {
 		return 0, err
+	}
+	if !f.pruned {
+		f.prune()
 	}
 	n, err := file.Write(lines)
 	if err := file.Close(); err != nil {
@@ -83,6 +83,9 @@ var errAuditFileFull = errors.New("has reached --audit-log-maxsize")
 func (f *auditFile) open(size int) (*os.File, error) {
 	const flags = os.O_WRONLY | os.O_APPEND | os.O_CREATE
 	file, err := os.OpenFile(f.path, flags, 0o600)
+	if errors.Is(err, fs.ErrPermission) && removeIfEmpty(f.path) { // logrotate may have created the file for another user
+		file, err = os.OpenFile(f.path, flags, 0o600)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		if err := os.MkdirAll(filepath.Dir(f.path), 0o700); err != nil {
 			return nil, err
@@ -106,17 +109,20 @@ func (f *auditFile) open(size int) (*os.File, error) {
 // systemd unit denies.
 func (f *auditFile) rotate() error {
 	time.Sleep(time.Millisecond) // the new name has the time in milliseconds, and would replace a file of the same millisecond
-	err := errors.Join(f.rotator.Rotate(), f.rotator.Close())
-	f.prune()
-	return err
+	f.pruned = false
+	return errors.Join(f.rotator.Rotate(), f.rotator.Close())
 }
 
 // prune starts removing the rotated files that exceed the limits on their number and age. lumberjack does so whenever it opens the file.
+// Call it only after open has succeeded, because lumberjack rotates a file that it cannot open.
 func (f *auditFile) prune() {
 	f.pruned = true
-	if _, err := os.Stat(f.path); err != nil {
-		return // lumberjack would create the directory readable for all users
-	}
-	_, _ = f.rotator.Write(nil) // open reports any problem with the file
+	_, _ = f.rotator.Write(nil)
 	_ = f.rotator.Close()
+}
+
+// removeIfEmpty removes an empty regular file, and reports whether it has.
+func removeIfEmpty(path string) bool {
+	info, err := os.Lstat(path)
+	return err == nil && info.Mode().IsRegular() && info.Size() == 0 && os.Remove(path) == nil
 }
