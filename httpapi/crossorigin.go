@@ -15,12 +15,12 @@ func (q *request) checkOrigin() error {
 	r := q.http
 	// Without a certificate, the credential is a token, which a browser never attaches by itself.
 	hasOnlyToken := !q.anonymous && q.certificate() == nil
+	// A front proxy hides which credential the browser has sent.
+	mayHaveToken := hasOnlyToken || q.authenticated != nil && q.authenticated.Forwarded
 	switch {
-	case q.authenticated != nil && q.authenticated.Forwarded:
-		return nil // the front proxy has authenticated the user, and applies its own CORS policy
-	case hasOnlyToken && isWebSocket(r):
+	case mayHaveToken && isWebSocket(r):
 		return nil
-	case r.Header.Get("Sec-Fetch-Site") == "" && (hasOnlyToken || !isDirectlyFromBrowser(r)):
+	case r.Header.Get("Sec-Fetch-Site") == "" && (mayHaveToken || !isDirectlyFromBrowser(r)):
 		return nil // Check would compare Origin with Host, which a proxy rewrites. A WebSocket client that is no browser may send any Origin.
 	case isWebSocket(r):
 		r = r.Clone(r.Context())

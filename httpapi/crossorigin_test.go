@@ -49,6 +49,7 @@ func TestOnlyRequestsThatAnotherSiteCanForgeAreRejected(t *testing.T) {
 		{"form in an old browser", "certificate", "POST", slices.Concat(browser, foreign), true},
 		{"form without credentials", "none", "POST", slices.Concat(browser, foreign), true},
 		{"form through kubectl proxy", "token", "POST", slices.Concat(browser, foreign, crossSite, proxied), true},
+		{"form through a front proxy", "front proxy", "POST", slices.Concat(browser, foreign, crossSite), true},
 		{"WebSocket", "certificate", "GET", slices.Concat(browser, foreign, socket), true},
 		{"WebSocket of a sandboxed frame", "certificate", "GET", slices.Concat(browser, []string{"Origin", "null"}, socket), true},
 		{"WebSocket with an unused token", "certificate", "GET",
@@ -61,7 +62,10 @@ func TestOnlyRequestsThatAnotherSiteCanForgeAreRejected(t *testing.T) {
 		{"WebSocket of kubectl proxy's page", "certificate", "GET", slices.Concat(browser, foreign, proxied, socket), false},
 		{"write of kubectl proxy's page", "certificate", "POST", slices.Concat(browser, foreign, proxied), false},
 		{"write with a token", "token", "POST", slices.Concat(browser, foreign), false},
-		{"write through kube-apiserver", "front proxy", "POST", slices.Concat(browser, foreign, crossSite), false},
+		{"write of a program through kube-apiserver", "front proxy", "POST", nil, false},
+		{"write of a front proxy's page", "front proxy", "POST", slices.Concat(browser, foreign, []string{"Sec-Fetch-Site", "same-origin"}), false},
+		{"write of a front proxy's page in an old browser", "front proxy", "POST", slices.Concat(browser, foreign), false},
+		{"WebSocket through kube-apiserver", "front proxy", "GET", slices.Concat(browser, foreign, crossSite, socket), false},
 	} {
 		q := &request{http: httptest.NewRequest(c.method, "https://example.com/", nil)}
 		for pair := range slices.Chunk(c.header, 2) {
