@@ -103,7 +103,9 @@ func statusOf(err error) *metav1.Status {
 	case errors.Is(err, cluster.ErrUnavailable), errors.Is(err, cluster.ErrClosed), errors.Is(err, auth.ErrUndecided):
 		return failureStatus(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, err.Error(), retryAfter(1))
 
-	// A retry would be as slow, so do not set Retry-After even if the write was not applied.
+	// Clients take any 504 for an unknown outcome, so a write that they may repeat gets 503.
+	case errors.As(err, &late) && late.isRetryable():
+		return failureStatus(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, err.Error(), retryAfter(1))
 	case errors.As(err, &late):
 		return failureStatus(http.StatusGatewayTimeout, metav1.StatusReasonTimeout, "Timeout: "+err.Error(), nil)
 

@@ -20,7 +20,13 @@ type writeTimes struct {
 func (t *writeTimes) beginWait() { t.waitingSince = time.Now() }
 func (t *writeTimes) endWait()   { t.waited += time.Since(t.waitingSince) }
 
-// lateError means that a write missed its deadline because of its own slow upload or processing. The client gets 504.
+// The causes of a lateError.
+const (
+	causeUpload     = "receiving the request body"
+	causeProcessing = "processing the request on this node"
+)
+
+// lateError means that a write missed its deadline because of its own slow upload or processing.
 type lateError struct {
 	cause          string
 	took, deadline time.Duration
@@ -36,6 +42,9 @@ func (e *lateError) Error() string {
 		outcome, e.cause, e.took.Round(time.Millisecond), e.deadline)
 }
 
+// isRetryable reports whether a retry is safe and may succeed, as after a pause of the node. A slow upload would be as slow again.
+func (e *lateError) isRetryable() bool { return e.notApplied && e.cause == causeProcessing }
+
 // lateness returns a lateError if a write has reached its deadline, as precisely as its context tells, and has spent more than half
 // of its time on its body and on processing. Otherwise it returns nil.
 //
@@ -47,9 +56,9 @@ func (s *server) lateness(q *request, notApplied bool) error {
 	if !q.isWrite || total < limit-s.deadlines.granularity || own <= limit/2 {
 		return nil
 	}
-	late := &lateError{cause: "receiving the request body", took: q.times.receiving, deadline: limit, notApplied: notApplied}
+	late := &lateError{cause: causeUpload, took: q.times.receiving, deadline: limit, notApplied: notApplied}
 	if processing := own - q.times.receiving; processing > late.took {
-		late.cause, late.took = "processing the request on this node", processing
+		late.cause, late.took = causeProcessing, processing
 	}
 	return late
 }
