@@ -36,6 +36,16 @@ func leaseWith(metadata string) string {
 	return `{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{"name":"a",` + metadata + `},"spec":{"holderIdentity":"x"}}`
 }
 
+func patchByMerge(t *testing.T, d *door, path, body string) answer {
+	return d.do(t, "PATCH", path, body, "Content-Type", "application/merge-patch+json")
+}
+
+// applyRenewal applies only the renewTime of the Lease a, as a new field manager.
+func applyRenewal(t *testing.T, d *door) answer {
+	const body = `{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{"name":"a"},"spec":{"renewTime":"2031-01-01T00:00:00.000000Z"}}`
+	return d.do(t, "PATCH", leasesPath+"/a?fieldManager=renewer&force=true", body, "Content-Type", "application/apply-patch+yaml")
+}
+
 // renewByPatches renews the Lease a with each type of patch. Each has another field manager, and writes more than the one before.
 func renewByPatches(t *testing.T, d *door) {
 	t.Helper()
@@ -84,8 +94,12 @@ func TestALeaseWithTheMostEntriesCanBeRenewed(t *testing.T) {
 			require.Equal(t, http.StatusCreated, d.do(t, "POST", leasesPath, leaseWith(metadata)).StatusCode)
 			renewByUpdate(t, d)
 			renewByPatches(t, d)
+			got := patchByMerge(t, d, leasesPath+"/a", `{"metadata":{"annotations":{"leasehold/stops-in-time":"x","leasehold/last-run":"{}"}}}`)
+			assert.Equal(t, http.StatusOK, got.StatusCode, "a takeover by leasehold lock")
 			renewByUpdate(t, d)
-			got := d.do(t, "PATCH", leasesPath+"/a", `{"metadata":{"labels":{"more":""}}}`, "Content-Type", "application/merge-patch+json")
+			got = patchByMerge(t, d, leasesPath+"/a", `{"metadata":{"annotations":{`+repeated(`"leasehold/%d":""`, 20)+`}}}`)
+			assert.Equal(t, http.StatusRequestEntityTooLarge, got.StatusCode)
+			got = patchByMerge(t, d, leasesPath+"/a", `{"metadata":{"labels":{"more":""}}}`)
 			assert.Equal(t, http.StatusRequestEntityTooLarge, got.StatusCode)
 		})
 	}
@@ -102,9 +116,67 @@ func TestApplyAndStrategicPatchesCountEachOwnerOnce(t *testing.T) {
 	assert.Equal(t, http.StatusOK, d.do(t, "PATCH", leasesPath+"/a", ordered, "Content-Type", "application/strategic-merge-patch+json").StatusCode)
 }
 
-// leaseOfSize returns a Lease whose owner's name repeats filler.
-func leaseOfSize(filler string, size int) string {
-	return leaseWith(`"ownerReferences":[{"apiVersion":"v1","kind":"Pod","uid":"1","name":"` + strings.Repeat(filler, size) + `"}]`)
+// ownerOfSize returns a member of metadata: an owner whose name repeats filler.
+func ownerOfSize(filler string, size int) string {
+	return `"ownerReferences":[{"apiVersion":"v1","kind":"Pod","uid":"1","name":"` + strings.Repeat(filler, size) + `"}]`
+}
+
+func leaseOfSize(filler string, size int) string { return leaseWith(ownerOfSize(filler, size)) }
+
+// growToLimit gives an object the largest size that is accepted.
+func growToLimit(t *testing.T, d *door, path string, key fsm.Key) {
+	const probe = 1 << 20
+	require.Equal(t, http.StatusOK, patchByMerge(t, d, path, `{"metadata":{`+ownerOfSize("n", probe)+`}}`).StatusCode)
+	largest := probe + decide.MaxObject - decide.Headroom - len(d.store.State().Get(key).Data)
+	require.Equal(t, http.StatusOK, patchByMerge(t, d, path, `{"metadata":{`+ownerOfSize("n", largest)+`}}`).StatusCode)
+}
+
+func TestAWriteThatGrowsOnlyTheJSONMustLeaveItResendable(t *testing.T) {
+	skip.Slow(t)
+	const size = 600 << 10 // JSON needs six bytes for each <
+	for name, lease := range map[string]func(filler string, size int) string{
+		"owner": leaseOfSize,
+		"holder": func(filler string, size int) string {
+			return `{"metadata":{"name":"a"},"spec":{"holderIdentity":"` + strings.Repeat(filler, size) + `"}}`
+		},
+	} {
+		d := openDoor(t, func(c *Config) { c.Deadline = requestTimeout })
+		require.Equal(t, http.StatusCreated, d.do(t, "POST", leasesPath, lease("n", size)).StatusCode)
+		for _, growth := range []int{-1000, 0} {
+			version := fmt.Sprintf(`"name":"a","resourceVersion":"%d"`, d.store.State().Get(keyOfA).Revision)
+			body := strings.Replace(lease("<", size+growth), `"name":"a"`, version, 1)
+			assert.Equal(t, http.StatusRequestEntityTooLarge, d.do(t, "PUT", leasesPath+"/a?fieldManager=other", body).StatusCode, "%s %d", name, growth)
+		}
+		renewByUpdate(t, d)
+	}
+}
+
+func TestTheLargestLeaseWithoutManagersCanBeRenewedByApply(t *testing.T) {
+	skip.Slow(t)
+	for _, labels := range []int{300, 3000} { // the entry before-first-apply would take a part of the headroom, or more than all
+		d := openDoor(t, func(c *Config) { c.Deadline = requestTimeout })
+		require.Equal(t, http.StatusCreated, d.do(t, "POST", leasesPath, leaseWith(`"labels":{`+repeated(`"k%d":"v"`, labels)+`}`)).StatusCode)
+		require.Equal(t, http.StatusOK, patchByMerge(t, d, leasesPath+"/a", `{"metadata":{"managedFields":[{}]}}`).StatusCode)
+		growToLimit(t, d, leasesPath+"/a", keyOfA)
+		got := applyRenewal(t, d)
+		require.Equal(t, http.StatusOK, got.StatusCode, "%.300s", got.body)
+		assert.True(t, strings.Contains(got.body, `"manager":"renewer"`))
+		renewByPatches(t, d)
+	}
+}
+
+func TestTheLargestNamespaceCanTerminate(t *testing.T) {
+	skip.Slow(t)
+	const path = "/api/v1/namespaces/big"
+	key := fsm.Key{Resource: "namespaces", Namespace: "big", Name: "big"}
+	d := openDoor(t, func(c *Config) { c.Deadline = requestTimeout })
+	require.Equal(t, http.StatusCreated, d.do(t, "POST", "/api/v1/namespaces", `{"metadata":{"name":"big"}}`).StatusCode)
+	growToLimit(t, d, path, key)
+	require.Equal(t, http.StatusOK, d.do(t, "DELETE", path, "").StatusCode)
+	conditions := repeated(`{"type":"NamespaceDeletionFailure%d","status":"True","reason":"SomeReason","message":"`+strings.Repeat("m", 80)+`"}`, 5)
+	got := patchByMerge(t, d, path+"/status", `{"status":{"conditions":[`+conditions+`]}}`)
+	assert.Equal(t, http.StatusOK, got.StatusCode, "%.300s", got.body)
+	assert.Equal(t, http.StatusOK, d.do(t, "PUT", path+"/finalize", `{"metadata":{"name":"big"},"spec":{}}`).StatusCode)
 }
 
 func TestTheLargestAcceptedLeaseCanBeRenewed(t *testing.T) {
@@ -142,9 +214,12 @@ func TestALeaseThatWasStoredWithoutHeadroomCanBeRenewed(t *testing.T) {
 
 	require.ErrorIs(t, storeWith("n", decide.MaxObject+1), cluster.ErrTooLarge)
 	require.NoError(t, storeWith("n", decide.MaxObject))
+	assert.Equal(t, http.StatusInternalServerError, applyRenewal(t, d).StatusCode, "an apply never drops other managers")
 	renewByUpdate(t, d)
-	renewByPatches(t, d)
+	assert.Equal(t, http.StatusOK, applyRenewal(t, d).StatusCode, "the update has dropped them")
 
 	require.NoError(t, storeWith("<", maxBody/5)) // JSON needs six bytes for each
 	renewByPatches(t, d)
+	shrink := `{"metadata":{` + ownerOfSize("<", maxBody/5-1000) + `}}`
+	assert.Equal(t, http.StatusOK, d.do(t, "PATCH", leasesPath+"/a", shrink, "Content-Type", "application/strategic-merge-patch+json").StatusCode)
 }

@@ -23,6 +23,9 @@ type Next struct {
 
 	// Warnings are for the client.
 	Warnings []string
+
+	applied    bool // the write is an apply to a stored object
+	firstApply bool // and that object has no field managers
 }
 
 // By tells who writes, and when.

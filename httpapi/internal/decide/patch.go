@@ -61,6 +61,7 @@ func (k *Kind) Apply(present *fsm.Object, key fsm.Key, sent *Configuration, by B
 			return Next{}, err
 		}
 	}
+	untracked := was != nil && len(was.GetManagedFields()) == 0
 	next, warnings, err := k.Fields.Apply(was, sent.Body, sent.Encoding, by.Manager, sent.Force, sent.Validation, by.Now)
 	if err != nil {
 		return Next{}, err
@@ -73,6 +74,7 @@ func (k *Kind) Apply(present *fsm.Object, key fsm.Key, sent *Configuration, by B
 	if err = k.Placed(next, key); err == nil {
 		if present != nil {
 			decided, err = k.replace(present, was, next, by)
+			decided.applied, decided.firstApply = true, untracked
 		} else {
 			err = k.applyMissing(next)
 		}

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/leasehold/leasehold/httpapi/internal/bound"
+	"github.com/leasehold/leasehold/httpapi/kinds/lease"
 	"github.com/leasehold/leasehold/httpapi/kinds/object"
 )
 
@@ -22,6 +23,9 @@ var ErrTooManyEntries = errors.New("too many labels, annotations, finalizers, ow
 
 // spareManagers is how many field managers may apply to an object that has MaxEntries already.
 const spareManagers = 100
+
+// spareAnnotations is how many annotations with lease.AnnotationPrefix do not count, because a takeover adds them.
+const spareAnnotations = 10
 
 // maxSetMarks limits the brackets, commas and escapes in the field sets of an object. A key of a set may hold JSON of its own, which
 // the limits of a body take for one string. Without such keys, a value has two marks.
@@ -67,7 +71,13 @@ func count(o object.Object) (entries, managers int) {
 		return 0, 0
 	}
 	meta := object.Meta(o)
-	return len(meta.Labels) + len(meta.Annotations) + len(meta.Finalizers) + len(meta.OwnerReferences), len(meta.ManagedFields)
+	spared := 0
+	for key := range meta.Annotations {
+		if spared < spareAnnotations && strings.HasPrefix(key, lease.AnnotationPrefix) {
+			spared++
+		}
+	}
+	return len(meta.Labels) + len(meta.Annotations) - spared + len(meta.Finalizers) + len(meta.OwnerReferences), len(meta.ManagedFields)
 }
 
 // setsFit returns an error if the field sets of next have more marks than both limit and those of current, which may be nil.

@@ -1,5 +1,8 @@
 package lease
 
+// AnnotationPrefix starts the key of each annotation that leasehold lock and leaselock.Lead write.
+const AnnotationPrefix = "leasehold/"
+
 // The annotations of leasehold lock and leaselock.Lead that the server reads. No Kubernetes client sets them.
 const (
 	// MarkAnnotation names the holder, until its release.
