@@ -159,8 +159,9 @@ func (b *Schedule) Run(ctx context.Context) {
 					wait = due
 				}
 			case err == nil:
-				if err = b.save(time.Now()); err == nil {
-					base = now
+				if err = b.write(time.Now()); err == nil {
+					base = now // even if pruning fails, or each retry would replace an older backup with a new one
+					err = b.prune(time.Now())
 				}
 			}
 			b.endAttempt(err, wait)
@@ -217,6 +218,13 @@ func (b *Schedule) due(now time.Time) (time.Duration, error) {
 
 // save saves a backup and then removes the oldest ones beyond retain.
 func (b *Schedule) save(now time.Time) error {
+	if err := b.write(now); err != nil {
+		return err
+	}
+	return b.prune(now)
+}
+
+func (b *Schedule) write(now time.Time) error {
 	if err := b.removeUnfinished(); err != nil {
 		return err
 	}
@@ -239,7 +247,7 @@ func (b *Schedule) save(now time.Time) error {
 	}
 	b.success.Set(float64(now.Unix()))
 	b.logger.Info("saved a backup", "file", name, "revision", manifest.Revision, "objects", manifest.Objects)
-	return b.prune(now)
+	return nil
 }
 
 // prune removes the oldest backups beyond retain.

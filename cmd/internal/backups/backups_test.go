@@ -205,5 +205,10 @@ func TestNoBackupIsSavedOfACopyAndOneAtOnceAfterTheCut(t *testing.T) {
 		assert.Equal(t, 2, savedAfter(fsm.Move{Base: 1e12}, time.Minute))
 		assert.Equal(t, 2, savedAfter(fsm.Move{Phase: fsm.Relay}, 3*time.Hour))
 		assert.Zero(t, valueOf(t, b.failures))
+
+		b.remove = func(string) error { return os.ErrPermission }
+		assert.Equal(t, 3, savedAfter(fsm.Move{Base: 2e12}, time.Minute))
+		assert.Equal(t, 3, savedAfter(fsm.Move{Phase: fsm.Relay}, time.Minute))
+		assert.Equal(t, 4, savedAfter(fsm.Move{Base: 3e12}, 10*time.Minute), "an old backup that cannot be removed causes no further ones")
 	})
 }
