@@ -115,7 +115,7 @@ function drawPeriods(found) {
     setText(how, ending?.text ?? '');
     setText(when, `${start}${openStart ? ' or earlier' : ''} – ${lasting ? 'now' : end}${reported ? ', from Events' : ''}`);
   });
-  setText($('reach'), `Times are UTC. ${past.note}`);
+  setText($('reach'), `Times are UTC. ${past.note} A lease that was deleted and created again starts a new history.`);
 }
 
 function bound(mayBeLonger, mayBeShorter) {

@@ -8,6 +8,7 @@ export const endings = {
   released: {text: 'released'},
   releasedLate: {text: 'released after it had expired', alarming: true},
   cleared: {text: 'released, or cleared by another client'}, // some electors write no time when they release, and neither does a patch
+  clearedUntimed: {text: 'released or cleared, possibly after it expired'},
   expired: {text: 'expired', alarming: true},
   taken: {text: 'taken away before it expired', alarming: true},
   expiredOrTaken: {text: 'expired or taken away', alarming: true},
@@ -31,7 +32,7 @@ export function endingOf(term, next) {
   if (next.holder === term.holder) return next.resumed || expired ? endings.expired : endings.acquiredAgain;
   if (!next.holder && next.stamped) return expired ? endings.releasedLate : endings.released;
   if (expired) return endings.expired;
-  if (!next.holder) return endings.cleared;
+  if (!next.holder) return expired === false ? endings.cleared : endings.clearedUntimed;
   return expired === false ? endings.taken : endings.expiredOrTaken;
 }
 

@@ -68,3 +68,11 @@ $('signout').addEventListener('click', () => {
   if (hasToken) location.reload();
   else $('notoken').hidden = !$('notoken').hidden;
 });
+
+// The browser may keep a page that the user has left, and show it again after Back, even after a sign-out in a later one.
+addEventListener('pageshow', ({persisted}) => {
+  if (!persisted || !hasToken) return;
+  setToken('');
+  document.body.hidden = true;
+  location.reload();
+});

@@ -20,7 +20,7 @@ export function timeline(lease, reports, now) {
     const period = periodOf(term, terms[i - 1], until);
     if (term.holder) period.ending = later ? endingOf(term, later) : lastEnding(lease, now);
     period.openEnd ||= later && isUntimedRelease(later) && until > later.firstRenewal - later.skew;
-    period.atLeast = later?.holder && isUntimed(later);
+    period.atLeast = later && isUntimed(later) && Boolean(later.holder || !period.openEnd);
     if (later && !later.consecutive) { // versions are missing after this term
       period.to = Math.max(period.from, Math.min(until, term.lastRenewal - term.skew));
       const between = reportedPeriods(reports, period.to, until, later);
@@ -57,7 +57,7 @@ function periodOf(term, earlier, until) {
   const expiry = holder && lasts ? lastRenewal - skew + lasts : until;
   const to = Math.max(from, Math.min(expiry, until));
   const openStart = Boolean(holder) && stamped && acquired === undefined && !consecutive;
-  return {holder, from, to, openStart, givenBack: !holder, openEnd: Boolean(holder) && isUntimed(term)};
+  return {holder, from, to, openStart, givenBack: !holder, openEnd: isUntimed(term)};
 }
 
 // reportedPeriods returns what Events tell of the time before the term `later`. A holder that crashes reports no end.

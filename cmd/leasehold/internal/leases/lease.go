@@ -129,7 +129,7 @@ const (
 // state returns the word for r in JSON.
 func (r rank) state() string {
 	return [ranks]string{
-		atRisk: "atRisk", expired: "expired", blocked: "held", unproven: "held", held: "held", heartbeat: "held", free: "free", longExpired: "expired",
+		atRisk: "atRisk", expired: "expired", blocked: "held", unproven: "atRisk", held: "held", heartbeat: "held", free: "free", longExpired: "expired",
 	}[r]
 }
 

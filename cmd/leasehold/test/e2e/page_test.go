@@ -33,7 +33,7 @@ func TestPageInABrowser(t *testing.T) {
 	if os.Getenv("LEASEHOLD_E2E_PAGE") == "full" {
 		nightly, slow = 2, 4 // the checks of these names in using.js and outages.js
 	}
-	s.check(t, c, 15+nightly, "page/loading", "page/rules", "page/access", "page/signin", "page/using")
+	s.check(t, c, 16+nightly, "page/loading", "page/rules", "page/access", "page/signin", "page/using")
 	s.check(t, c, 10, "page/history", "page/jobs", "page/monitored")
 	s.check(t, c, 6+slow, "page/outages", "page/many")
 }

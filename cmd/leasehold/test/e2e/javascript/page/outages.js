@@ -28,20 +28,24 @@ const outage = (name, recover) => inTab(async (tab, page) => {
   assert.equal(tab.lists(), lists);
 });
 
-// While the tab's watches fail, a lease is deleted and `expire` makes the next watch fail.
+// While the tab's watches fail, a lease is deleted. `expire` makes the next watch fail, and may return the response for it.
 const expiry = (expire) => inTab(async (tab, page) => {
   await hold('gone/deleted', 'a');
   await hold('gone/kept', 'a');
   await tab.open('namespace=gone');
   await tab.sees('#rows b', ['deleted', 'kept']);
-  const cut = (route) => route.abort();
-  await page.route(isWatch, cut);
+  let cut = true, response;
+  await page.route(isWatch, (route) => {
+    if (cut) return route.abort();
+    const once = response;
+    response = undefined;
+    return once ? route.fulfill(once) : route.continue();
+  });
   await Promise.all([page.waitForEvent('requestfailed', (request) => isWatch(new URL(request.url()))), page.dispatchEvent('#again', 'click')]);
   const lists = tab.lists();
   await remove('gone/deleted');
-  await expire(page);
-  await page.unroute(isWatch, cut);
-  await page.dispatchEvent('#again', 'click');
+  response = await expire();
+  cut = false; // the page retries by itself; a click could abort that attempt
   await tab.sees('#rows b', ['kept']);
   await hold('gone/kept', 'b');
   await tab.sees('#why, .holder', ['b']);
@@ -98,7 +102,7 @@ export default {
   'time stands still while the node is stopped': outage('SIGTERM', restart),
   '410 as an event takes one list': expiry(overflowHistory),
   // Nodes send 410 only as an event.
-  '410 as a status takes one list': expiry((page) => page.route(isWatch, (route) => route.fulfill({ status: 410, json: {} }), { times: 1 })),
+  '410 as a status takes one list': expiry(() => ({ status: 410, json: {} })),
 
   'a failed request does not blame one node': inTab(async (tab, page) => {
     const message = 'read barrier: no quorum of the cluster responded in time: no leader is known';

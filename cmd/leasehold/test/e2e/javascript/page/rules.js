@@ -72,7 +72,8 @@ const pastEndings = [
   ['a successor whose clock is ahead', 'replay', [['a', 0, 0], ['b', 605, 5]], 'taken away before it expired'],
   ['a late successor whose clock is behind', 'replay', [['a', 0, 0], ['b', -580, 20]], 'expired'],
   ['a prompt successor whose clock is behind', 'replay', [['a', 0, 0], ['b', -585, 15]], 'expired or taken away'],
-  ['a holder that is cleared without any time', 'replay', [['a', 0], ['', 0], ['b', 30]], 'released, or cleared by another client'],
+  ['a holder that is cleared without any time', 'replay', [['a', 0], ['', 0], ['b', 30]], 'released or cleared, possibly after it expired'],
+  ['a valid holder that is cleared', 'replay', [['a', 0, 0], ['', 0, 5]], 'released, or cleared by another client'],
   ['versions that are missing', 'list', [['a', 0, 0], ['b', 60, 60]], 'not known how it ended'],
   ['a release after missing versions', 'list', [['a', 0, 0], ['', 5, 5]], 'not known how it ended'],
 ];

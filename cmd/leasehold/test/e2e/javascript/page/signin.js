@@ -38,6 +38,14 @@ export default {
     await remove('team/oidc');
   }),
 
+  // Playwright turns off the back/forward cache, so the test sends the event of a page that returns from it.
+  'a page that the browser has kept is no longer signed in': inTab(async (tab, page) => {
+    await tab.open();
+    await tab.sees('#live', /^Live/);
+    await page.evaluate(() => dispatchEvent(new PageTransitionEvent('pageshow', { persisted: true })));
+    await tab.sees('#signintitle, #signout', ['Sign in']);
+  }),
+
   'a certificate signs in, and the sign-out says that it cannot end that': inTab(async (tab, page) => {
     await hold('certified/lock', 'a');
     await tab.load('namespace=certified');
