@@ -39,7 +39,9 @@ func (c voterConn) Invoke(ctx context.Context, method string, request, response 
 type WatchStream struct {
 	open func() (pb.Watch_WatchClient, error)
 
-	mu      sync.Mutex // guards the fields below. Only Recv changes current and settled, so it may read them without the lock.
+	// mu guards the fields below, and is never held across a call of a stream, which may block. Only Recv changes current and settled, so it
+	// may read them without the lock.
+	mu      sync.Mutex
 	current pb.Watch_WatchClient
 	settled bool               // current will not be replaced
 	sent    []*pb.WatchRequest // until then, the requests to repeat
@@ -48,13 +50,16 @@ type WatchStream struct {
 // Send sends a request, which the caller must not change afterwards. If the stream has ended, Recv returns the cause.
 func (s *WatchStream) Send(request *pb.WatchRequest) error {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	err := s.current.Send(request)
-	if s.settled || err != nil && err != io.EOF {
-		return err
+	current, settled := s.current, s.settled
+	if !settled {
+		s.sent = append(s.sent, request)
 	}
-	s.sent = append(s.sent, request)
-	return nil
+	s.mu.Unlock()
+	err := current.Send(request)
+	if err == io.EOF && !settled { // if a learner has rejected the stream, reopen repeats the request
+		return nil
+	}
+	return err
 }
 
 // Recv returns the next response.
@@ -74,18 +79,23 @@ func (s *WatchStream) Recv() (*pb.WatchResponse, error) {
 	}
 }
 
+// reopen repeats all requests on a new stream. Until it has caught up, Send uses the rejected one, so the order is kept.
 func (s *WatchStream) reopen() error {
 	next, err := s.open()
 	if err != nil {
 		return err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.current = next
-	for _, request := range s.sent {
+	for repeated := 0; ; repeated++ {
+		s.mu.Lock()
+		if repeated == len(s.sent) {
+			s.current = next
+			s.mu.Unlock()
+			return nil
+		}
+		request := s.sent[repeated]
+		s.mu.Unlock()
 		_ = next.Send(request) // Recv has the cause
 	}
-	return nil
 }
 
 func (s *WatchStream) settle() {

@@ -97,3 +97,30 @@ func TestAWriteWithAnUnknownOutcomeIsNotRepeated(t *testing.T) {
 	assert.ErrorIs(t, New(conn, conn, "/registry").Turn(t.Context(), "a", "b"), rpctypes.ErrGRPCTimeout)
 	assert.Equal(t, 1, conn.attempts)
 }
+
+// blockedSender is a stream that has a response, but whose Send blocks, as under flow control.
+type blockedSender struct {
+	pb.Watch_WatchClient
+	sending, unblocked chan struct{}
+}
+
+func (b blockedSender) Send(*pb.WatchRequest) error {
+	close(b.sending)
+	<-b.unblocked
+	return nil
+}
+
+func (b blockedSender) Recv() (*pb.WatchResponse, error) {
+	return &pb.WatchResponse{Created: true}, nil
+}
+
+func TestAWatchReceivesWhileItsSendBlocks(t *testing.T) {
+	inner := blockedSender{sending: make(chan struct{}), unblocked: make(chan struct{})}
+	defer close(inner.unblocked)
+	stream := &WatchStream{current: inner}
+	go func() { _ = stream.Send(&pb.WatchRequest{}) }()
+	<-inner.sending
+	response, err := stream.Recv()
+	require.NoError(t, err)
+	assert.True(t, response.Created)
+}
