@@ -2,7 +2,7 @@
 
 import {riskAfter} from './lease.js';
 import {blocked, failedRecently, problemOf, restarted, resultOf} from './run.js';
-import {clockTolerance, day, duration, minute} from './time.js';
+import {clockTolerance, day, duration, minute, second} from './time.js';
 
 // The order of the table. Heartbeats follow the locks, because there may be thousands.
 export const ranks = {vacant: 0, risk: 1, expired: 2, failed: 3, warning: 4, held: 5, heartbeat: 6, free: 7, abandoned: 8};
@@ -61,10 +61,11 @@ function judgeEndedJob(lease, renewal, time) {
   return {...renewal, kind: problem.kind, rank: ranks[problem.kind], text: problem.text + ago, problem};
 }
 
-function judgeRenewal({name, shortHolder, acquireTime, renewTime, lasts, renewed, renewedLate, monitor}, state, time) {
+function judgeRenewal({name, shortHolder, acquireTime, renewTime, lasts, renewed, renewedLate, monitor, job}, state, time) {
   const left = renewed + lasts - time, risk = text => ({kind: 'risk', rank: ranks.risk, text});
   if (state === 'free') {
-    const text = renewed === undefined ? 'not held' : `released ${duration(time - renewed)} ago`;
+    const event = job.latest || lasts === second ? 'released' : 'last renewed'; // as hasReleaseTime in the Go package leases
+    const text = renewed === undefined ? 'not held' : `${event} ${duration(time - renewed)} ago`;
     return {kind: monitor || time - renewed < day ? 'released' : 'free', rank: ranks.free, text};
   }
   if (state === 'expired') {

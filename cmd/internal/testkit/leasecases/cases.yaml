@@ -74,12 +74,12 @@
   state: held
   leases: [UNKNOWN, no time limit]
   ui: [no time limit]
-- name: released
+- name: released or cleared
   stored: {acquired: -60, renewed: -30}
   state: free
   result: unknown
-  leases: [NO HOLDER, released 30s ago]
-  ui: [released 30 s ago]
+  leases: [NO HOLDER, last renewed 30s ago]
+  ui: [last renewed 30 s ago]
 - name: never held
   stored: {}
   state: free
@@ -174,8 +174,8 @@
   now: 22
   state: free
   result: unknown
-  leases: [NO HOLDER, released 2s ago]
-  ui: [released 2 s ago]
+  leases: [NO HOLDER, last renewed 2s ago]
+  ui: [last renewed 2 s ago]
   log: released
   history: released after it had expired
 - name: a holder that is cleared
@@ -353,7 +353,7 @@
   stored: {acquired: -60, renewed: -30}
   state: free
   result: unknown
-  leases: [UNKNOWN, released 30s ago]
+  leases: [UNKNOWN, last renewed 30s ago]
   ui: [no result 30 s ago, job]
 - name: a crash loop
   stored: {holder: a, acquired: -2, renewed: -1, run: {started: -9, finished: -8, exitStatus: 1}}

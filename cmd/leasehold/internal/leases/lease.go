@@ -190,6 +190,12 @@ func (r row) doubt(now time.Time) string {
 // runsOut reports whether less than a third is left. With client-go's defaults the holder gives up then: after 10 s of 15 s.
 func (r row) runsOut() bool { return r.left < r.duration/3 }
 
+// hasReleaseTime reports whether the renewTime of a Lease without a holder is surely that of its release. lock and Lead record their run then, and
+// client-go sets a duration of one second. A patch that clears the holder keeps the time of the last renewal.
+func (l *lease) hasReleaseTime() bool {
+	return l.lastRun != nil && l.lastRun.Started.Time.Equal(l.since) || l.duration == time.Second
+}
+
 // renewal returns the cell RENEWAL.
 func (r row) renewal(now time.Time) string {
 	switch {
@@ -199,8 +205,10 @@ func (r row) renewal(now time.Time) string {
 		return "run FAILED " + span(now.Add(r.clock.Ahead).Sub(r.renewed)) + " ago"
 	case r.stopped():
 		return "stopped " + span(now.Add(r.clock.Ahead).Sub(r.renewed)) + " ago"
-	case r.holder == "":
+	case r.holder == "" && r.hasReleaseTime():
 		return "released " + span(now.Add(r.clock.Ahead).Sub(r.renewed)) + " ago"
+	case r.holder == "":
+		return "last renewed " + span(now.Add(r.clock.Ahead).Sub(r.renewed)) + " ago"
 	case r.state == leasestate.Evicted && r.expires().IsZero():
 		return "evicted"
 	case r.state == leasestate.Evicted:

@@ -24,6 +24,9 @@ func sample(key, holder string, renewed int) *lease {
 	var o object
 	o.Metadata.Namespace, o.Metadata.Name, _ = strings.Cut(key, "/")
 	o.Spec.HolderIdentity, o.Spec.RenewTime, o.Spec.LeaseDurationSeconds = holder, at(renewed), 15
+	if holder == "" {
+		o.Spec.LeaseDurationSeconds = 1 // as client-go releases it
+	}
 	if holder != o.Metadata.Name {
 		o.Spec.AcquireTime = at(renewed - 6*3600)
 	}

@@ -21,7 +21,7 @@ const cases = [
   ['a heartbeat that pauses', 41, [['list', 'a', null, 0], ['replay', 'a', null, 40]], 'renews late: a 0, - 15, a 40'],
   ['renewals that were missed', 41, [['list', 'a', 0, 0], ['list', 'a', 0, 40]], 'on time: a 0'],
   ['a change that was missed', 91, [['list', 'a', 0, 5], ['list', 'b', 80, 90]], 'on time: a 0, ? 5, b 80'],
-  ['a lease that is given back', 9, [['list', 'a', 0, 0], ['replay', '', 5, 5]], 'released 4 s ago: a 0, - 5'],
+  ['a lease that is given back', 9, [['list', 'a', 0, 0], ['replay', '', 5, 5]], 'last renewed 4 s ago: a 0, - 5'],
   ['a clock that is behind', 105, [['list', 'a', 0, 0], ['live', 'a', 0, 5]], 'on time: a 100'],
   ['a clock that is ahead', 10, [['list', 'a', 130, 135]], '2 min in the future: a 5'],
   ['an old lease that is imported', 60, [['live', 'a', 0, 5]], 'expired 40 s ago: a 0, - 20'],

@@ -38,7 +38,7 @@ export default {
     await page.addInitScript(() => { const { now } = Date; Date.now = () => now() + 7_200_000; });
     await tab.open('namespace=order');
     await tab.sees('#rows b', ['risky', 'lost', 'held', 'heartbeat', 'free', 'abandoned']);
-    await tab.sees('.state', /^\d+ min left\nexpired .*\non time\non time\nreleased .*\nexpired 3 days ago$/);
+    await tab.sees('.state', /^\d+ min left\nexpired .*\non time\non time\nlast renewed .*\nexpired 3 days ago$/);
     await page.click('[data-kind=expired]');
     await tab.sees('#rows b', ['lost']);
     await page.fill('#find', 'BLUE order');
