@@ -190,5 +190,5 @@ func (s *scene) fullStore() {
 		}
 		server.ServeHTTP(w, r)
 	})
-	s.expect(`$L -- true && $L `+full+` -- true && leasehold leases $LEASE`, 0, `^NO HOLDER: .*\n\n.*\n.*released.*\n$`)
+	s.expect(`$L -- true && $L `+full+` -- true && leasehold leases $LEASE`, 0, `^NO HOLDER: .*\n\n.*\n.*last renewed.*\n$`)
 }
