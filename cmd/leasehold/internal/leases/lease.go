@@ -190,8 +190,9 @@ func (r row) doubt(now time.Time) string {
 // runsOut reports whether less than a third is left. With client-go's defaults the holder gives up then: after 10 s of 15 s.
 func (r row) runsOut() bool { return r.left < r.duration/3 }
 
-// hasReleaseTime reports whether the renewTime of a Lease without a holder is surely that of its release. lock and Lead record their run then, and
-// client-go sets a duration of one second. A patch that clears the holder keeps the time of the last renewal.
+// hasReleaseTime reports whether a Lease without a holder shows a release that set its renewTime: lock and Lead record their run then, and
+// client-go sets a duration of one second. A patch that clears the holder keeps the time of the last renewal. It is mistaken for a release
+// if the Lease already had such a record or duration.
 func (l *lease) hasReleaseTime() bool {
 	return l.lastRun != nil && l.lastRun.Started.Time.Equal(l.since) || l.duration == time.Second
 }
