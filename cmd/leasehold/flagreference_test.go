@@ -82,39 +82,93 @@ func flagReference(t *testing.T) string {
 
 This page lists every command of the leasehold binary, with its flags. For explanations and examples, run a command with --help.
 ` + "`leasehold serve` also reads its flags from [environment variables and a YAML file](configuration.md#flags-variables-and-yaml).\n")
-	describeCommands(&page, rootCommand())
+	commands := listedCommands(rootCommand())
+	common := commonFlags(commands)
+	page.WriteString("\nThese common flags are described once, and each command names those that it has:\n" + flagTableHeader)
+	for _, name := range slices.Sorted(maps.Keys(common)) {
+		page.WriteString(common[name])
+	}
+	for _, command := range commands {
+		describeCommand(&page, command, common)
+	}
 	return page.String()
 }
 
-// describeCommands writes a section for each command below parent.
-func describeCommands(page *strings.Builder, parent *cobra.Command) {
+const flagTableHeader = "\n| Flag | Default | Description |\n|---|---|---|\n"
+
+// listedCommands returns the commands below parent, each followed by its subcommands.
+func listedCommands(parent *cobra.Command) (commands []*cobra.Command) {
 	for _, command := range parent.Commands() {
 		if command.Hidden || command.Name() == "help" || command.Name() == "completion" { // cobra's own
 			continue
 		}
-		fmt.Fprintf(page, "\n## %s\n\n%s.\n", command.CommandPath(), command.Short)
-		if command.Use != command.Name() {
-			fmt.Fprintf(page, "\n    %s %s\n", parent.CommandPath(), command.Use)
-		}
-		if command.HasAvailableLocalFlags() {
-			page.WriteString("\n| Flag | Default | Description |\n|---|---|---|\n")
-		}
-		command.LocalFlags().VisitAll(func(flag *pflag.Flag) {
-			if flag.Hidden || flag.Name == "help" {
-				return
-			}
-			name := "`--" + flag.Name + "`"
-			if flag.Shorthand != "" {
-				name += ", `-" + flag.Shorthand + "`"
-			}
-			value, meaning := flagDefault(flag)
-			fmt.Fprintf(page, "| %s | %s | %s |\n", name, cellEscaper.Replace(value), cellEscaper.Replace(meaning))
-		})
-		if command.HasAvailableInheritedFlags() {
-			fmt.Fprintf(page, "\nThe flags of `%s` also apply.\n", parent.CommandPath())
-		}
-		describeCommands(page, command)
+		commands = append(commands, command)
+		commands = append(commands, listedCommands(command)...)
 	}
+	return commands
+}
+
+func listedFlags(command *cobra.Command) (flags []*pflag.Flag) {
+	command.LocalFlags().VisitAll(func(flag *pflag.Flag) {
+		if !flag.Hidden && flag.Name != "help" {
+			flags = append(flags, flag)
+		}
+	})
+	return flags
+}
+
+// commonFlags maps the name of a flag to its row, if at least four commands, and most of those with such a flag, have the same row.
+func commonFlags(commands []*cobra.Command) map[string]string {
+	rows, uses := map[string][]string{}, map[string]int{}
+	for _, command := range commands {
+		for _, flag := range listedFlags(command) {
+			rows[flag.Name] = append(rows[flag.Name], flagRow(flag))
+			uses[flagRow(flag)]++
+		}
+	}
+	common := map[string]string{}
+	for name, all := range rows {
+		for _, row := range all {
+			if uses[row] >= 4 && 2*uses[row] > len(all) {
+				common[name] = row
+			}
+		}
+	}
+	return common
+}
+
+func describeCommand(page *strings.Builder, command *cobra.Command, common map[string]string) {
+	parent := command.Parent().CommandPath()
+	fmt.Fprintf(page, "\n## %s\n\n%s.\n", command.CommandPath(), command.Short)
+	if command.Use != command.Name() {
+		fmt.Fprintf(page, "\n    %s %s\n", parent, command.Use)
+	}
+	var rows, named []string
+	for _, flag := range listedFlags(command) {
+		if row := flagRow(flag); row == common[flag.Name] {
+			named = append(named, "`--"+flag.Name+"`")
+		} else {
+			rows = append(rows, row)
+		}
+	}
+	if len(rows) > 0 {
+		page.WriteString(flagTableHeader + strings.Join(rows, ""))
+	}
+	if len(named) > 0 {
+		fmt.Fprintf(page, "\n[Common flags](#commands-and-flags): %s.\n", strings.Join(named, ", "))
+	}
+	if command.HasAvailableInheritedFlags() {
+		fmt.Fprintf(page, "\nThe flags of `%s` also apply.\n", parent)
+	}
+}
+
+func flagRow(flag *pflag.Flag) string {
+	name := "`--" + flag.Name + "`"
+	if flag.Shorthand != "" {
+		name += ", `-" + flag.Shorthand + "`"
+	}
+	value, meaning := flagDefault(flag)
+	return fmt.Sprintf("| %s | %s | %s |\n", name, cellEscaper.Replace(value), cellEscaper.Replace(meaning))
 }
 
 var cellEscaper = strings.NewReplacer("|", `\|`, "*", `\*`)

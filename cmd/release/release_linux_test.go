@@ -43,7 +43,7 @@ func TestManPagesShowEveryCommandAndFlagOfTheReference(t *testing.T) {
 	r, dir := packed(t), t.TempDir()
 	require.NoError(t, r.manuals.write(dir, r.date))
 	reference := manual.Read(t, repository, "docs/reference/flags.md")
-	commands, flagRow := reference.Parts()[1:], regexp.MustCompile("(?m)^\\| `(--[^`]+)")
+	commands, flagRow := reference.Parts()[1:], regexp.MustCompile("`(--[^`]+)")
 	require.Greater(t, len(commands)+len(flagRow.FindAllString(reference.Text, -1)), 100)
 	for _, command := range commands {
 		page := sh(t, `LC_ALL=C.UTF-8 MANWIDTH=200 man --warnings -l "$1/man/$(echo $2 | tr ' ' -).1.gz"`, dir, command.Heading)
