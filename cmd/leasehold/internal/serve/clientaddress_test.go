@@ -24,7 +24,7 @@ import (
 )
 
 func TestThePageLeadsFromAnAuditEventToTheClientBehindTheProxy(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/reference/proxy.md")
+	page, err := os.ReadFile("../../../../docs/operations/balancers.md")
 	require.NoError(t, err)
 	lookup := regexp.MustCompile(`(?s)"(leasehold/[a-z-]+)": "(.+?)".*?journalctl -u leasehold-proxy \| ([^\n]+)`).FindStringSubmatch(string(page))
 	require.NotNil(t, lookup)
