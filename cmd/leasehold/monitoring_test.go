@@ -67,7 +67,7 @@ func TestAlertsPanelsAndRunbooksUseMetricsOfTheReference(t *testing.T) {
 	reference := manual.Read(t, repository, "docs", "reference", "metrics.md").Text
 	metric := regexp.MustCompile(`\b(leasehold|apiserver)_\w+`)
 	for _, file := range []string{
-		"deploy/monitoring/rules.yaml", "deploy/monitoring/dashboard.json", "operations/alerts.md", "operations/monitoring.md", "reference/status.md",
+		"deploy/monitoring/rules.yaml", "deploy/monitoring/dashboard.json", "operations/alerts.md", "operations/monitoring.md",
 	} {
 		text, err := os.ReadFile(filepath.Join(repository, "docs", file))
 		require.NoError(t, err)

@@ -84,29 +84,50 @@ func metricReference(t *testing.T) string {
 	return "# Metrics\n\n<!-- Generated from the code by: " + writeMetricPage + " -->\n\n" +
 		"This page lists the Prometheus metrics of a node and of the load balancer. [Monitoring](../operations/monitoring.md#metrics) shows\n" +
 		"how to scrape them. Both also serve the standard `process_*` and `go_*` metrics. A metric with labels may be absent until its\n" +
-		"first event.\n" +
+		"first event.\n\n" +
+		"Unless its description gives another type, a metric is a counter if its name ends in `_total`, and a gauge otherwise.\n" +
 		metricTable("The node and its log", "A gauge whose description starts with \"Whether\" is 1 for yes and 0 for no.", describeMetrics(t, node)) +
 		metricTable("Requests, objects and watches", "Metrics without the prefix `leasehold_` have the same names as in kube-apiserver.", describeMetrics(t, api)) +
-		metricTable("Holders of Leases", "See [Lease history](../operations/leases.md#find-out-who-held-a-lease) and [Alert on a missing leader or job](../operations/leases.md#alert-on-a-missing-leader-or-job).", describeMetrics(t, holders.New(nil, "", nil))) +
+		metricTable("Holders of Leases", "See [Find out who held a Lease](../operations/leases.md#find-out-who-held-a-lease) and [Alert on a missing leader or job](../operations/leases.md#alert-on-a-missing-leader-or-job).", describeMetrics(t, holders.New(nil, "", nil))) +
 		metricTable("The etcd port", "These metrics require `--etcd-listen`.", describeMetrics(t, etcdPort)) +
 		metricTable("Live migration", "These metrics require `--etcd-listen`.", describeMetrics(t, etcd.NewMover(etcd.MoveConfig{}))) +
 		metricTable("Files, clocks, backups and the audit log", "The backup metrics require `--backup-dir`, and the audit metrics require `--audit-log-path`.",
 			describeMetrics(t, append(saved.Collectors(), &statusReporter{}, &accessControl{}, &certfile.Keeper{}, nodemetrics.NewDisk("data", ""), audit.NewLog(nil, nil))...)) +
 		metricTable("Controllers", "The leader runs [coordinated elections](../develop/coordinated-leader-election.md) and deletes [expired Leases](configuration.md#expired-leases).",
 			describeMetrics(t, coordinated.NewMetrics(), expired.NewMetrics())) +
-		metricTable("The Raft library", fmt.Sprintf("Each metric appears when the library first updates it, and disappears %.0f minutes after the last update.", nodemetrics.RaftKept.Minutes()), nodemetrics.RaftDocs) +
+		raftSection() +
 		metricTable("The load balancer", "`leasehold proxy` serves these metrics at `--metrics-listen`.", describeMetrics(t, &proxy.Proxy{}, version.Collector()))
+}
+
+// raftSection only links to the Raft library's metrics, because no alert or panel uses them.
+func raftSection() string {
+	return fmt.Sprintf("\n## The Raft library\n\n"+
+		"The alerts and the dashboard use none of the library's `raft_*` metrics, which are described in `/metrics` and\n"+
+		"[in the source](../../cmd/leasehold/internal/serve/nodemetrics/rafthelp.go). Each disappears %.0f minutes after its last update.\n",
+		nodemetrics.RaftKept.Minutes())
 }
 
 func metricTable(heading, introduction string, docs map[string]nodemetrics.Doc) string {
 	var table strings.Builder
-	fmt.Fprintf(&table, "\n## %s\n\n%s\n\n| Metric | Type | Labels | Description |\n|---|---|---|---|\n", heading, introduction)
+	fmt.Fprintf(&table, "\n## %s\n\n%s\n\n| Metric | Labels | Description |\n|---|---|---|\n", heading, introduction)
 	for _, name := range slices.Sorted(maps.Keys(docs)) {
 		if doc := docs[name]; !strings.HasPrefix(name, "go_") && !strings.HasPrefix(name, "process_") {
-			fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", name, doc.Kind, strings.ReplaceAll(doc.Labels, ",", ", "), doc.Help)
+			fmt.Fprintf(&table, "| `%s` | %s | %s |\n", name, strings.ReplaceAll(doc.Labels, ",", ", "), metricDescription(name, doc))
 		}
 	}
 	return table.String()
+}
+
+// metricDescription returns the help text, preceded by the type unless the name implies it.
+func metricDescription(name string, doc nodemetrics.Doc) string {
+	implied := "gauge"
+	if strings.HasSuffix(name, "_total") {
+		implied = "counter"
+	}
+	if doc.Kind == implied {
+		return doc.Help
+	}
+	return "A " + doc.Kind + ". " + doc.Help
 }
 
 var (

@@ -21,7 +21,7 @@ import (
 func TestFilesInTheManualAreAccepted(t *testing.T) {
 	pages, err := filepath.Glob(filepath.Join("..", "..", "..", "..", "docs", "operations", "*.md"))
 	require.NoError(t, err)
-	for _, page := range []string{"configuration.md", "manual-setup.md", "status.md"} {
+	for _, page := range []string{"configuration.md", "manual-setup.md"} {
 		pages = append(pages, filepath.Join("..", "..", "..", "..", "docs", "reference", page))
 	}
 	seen := make(map[string]bool)
