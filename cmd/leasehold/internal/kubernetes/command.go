@@ -49,8 +49,8 @@ name SERVICE.NAMESPACE.svc. Start kube-apiserver with
 Leases from etcd each time it starts.
 
 The objects do not migrate existing Leases: use "leasehold snapshot from-etcd"
-and "leasehold snapshot to-etcd". See docs/reference/aggregated-api.md for the
-steps.`,
+and "leasehold snapshot to-etcd". For the steps, see "Aggregated API" in
+docs/migrate/offline-migration.md.`,
 		Example: `  # Register Leasehold as the aggregated API
   leasehold kubernetes manifests --address leases.example.com:7443 \
     --ca-file pki/ca.crt | kubectl apply -f -

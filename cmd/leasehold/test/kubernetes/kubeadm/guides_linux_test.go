@@ -2,6 +2,7 @@ package kubeadm
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -97,6 +98,7 @@ type offlineGuide struct {
 
 func readOfflineGuide(t *testing.T) offlineGuide {
 	p := readPage(t, "migrate/offline-migration.md")
+	p.Text, _, _ = strings.Cut(p.Text, "\n## Aggregated API\n")
 	return offlineGuide{
 		withoutMove:   p.block(t, "move-etcd-"),
 		checkEtcd:     p.block(t, "trial.backup"),
@@ -114,12 +116,18 @@ func readOfflineGuide(t *testing.T) offlineGuide {
 
 type aggregatedGuide struct{ prepare, migrate, rollBack procedure }
 
+// readAggregatedGuide also inserts the steps for which the page refers to another of its sections.
 func readAggregatedGuide(t *testing.T) aggregatedGuide {
-	p := readPage(t, "reference/aggregated-api.md")
+	p := readPage(t, "migrate/offline-migration.md")
+	checks := p.procedure(t, "Check etcd and the data directories", 2)
+	copyLeases := p.procedure(t, "Copy the Leases", 2)[:1]
+	deleteData := p.procedure(t, "Roll back to etcd", 3)[2:]
+	migrate := p.procedure(t, "Migrate to the aggregated API", 7)
+	stopManagers, startManagers := migrate[:1], migrate[5:6]
 	return aggregatedGuide{
-		prepare:  p.procedure(t, "Prepare", 4),
-		migrate:  p.procedure(t, "Migrate the Leases", 9),
-		rollBack: p.procedure(t, "Roll back to etcd", 7),
+		prepare:  p.procedure(t, "Prepare for aggregation", 3),
+		migrate:  slices.Concat(checks, migrate[:2], copyLeases, migrate[2:]),
+		rollBack: slices.Concat(stopManagers, p.procedure(t, "Roll back the aggregated API", 4), startManagers, deleteData),
 	}
 }
 

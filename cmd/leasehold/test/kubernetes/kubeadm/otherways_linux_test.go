@@ -53,7 +53,7 @@ func (o *operator) startAPIServers(t *testing.T, edit string) {
 	o.await(t, 1, "kubectl get --raw /readyz")
 }
 
-// aggregated follows aggregated-api.md there and back.
+// aggregated follows the section "Aggregated API" of offline-migration.md there and back.
 func aggregated(t *testing.T, o *operator, _ *witness) {
 	// The guide begins with an installation without the etcd port. Its first steps deliver this.
 	o.run(t, `sed -i /^move-etcd-/d pki/config/serve.yaml
