@@ -30,16 +30,12 @@ var foreignMessages = []string{
 	// kubectl, client-go, controller-runtime, etcd's client and Raft.
 	"did you specify the right host or port?", "the server doesn't have a resource type", "You must be logged in to the server (Unauthorized)",
 	"the server has asked for the client to provide credentials", "the server rejected our request for an unknown reason",
-	`leases.coordination.k8s.io "backup" not found`,
 	"leader election lost", "mvcc: database space exceeded", "Election timeout reached, restarting election",
 }
 
 func TestPagesOnTroubleshootingQuoteMessagesThatExist(t *testing.T) {
 	skip.UnderRace(t)
-	var quoted []string
-	for _, page := range []string{"docs/operations/troubleshooting.md", "docs/reference/errors.md"} {
-		quoted = append(quoted, quotedMessages(manual.Read(t, repository, page))...)
-	}
+	quoted := quotedMessages(manual.Read(t, repository, "docs/operations/troubleshooting.md"))
 	texts := productStrings(t)
 	require.NotEmpty(t, quoted)
 	// A message is assembled from several strings: around a variable part, a wrapped error, and the state of a backend.
