@@ -23,6 +23,8 @@ import (
 	"github.com/leasehold/leasehold/cluster/clustertest/skip"
 	"github.com/leasehold/leasehold/cmd/internal/admin"
 	"github.com/leasehold/leasehold/cmd/internal/kubeconfig"
+	"github.com/leasehold/leasehold/cmd/internal/testkit/devtest"
+	"github.com/leasehold/leasehold/cmd/leasehold/internal/dev"
 	"github.com/leasehold/leasehold/fsm"
 	"github.com/leasehold/leasehold/httpapi/etcd"
 )
@@ -190,6 +192,25 @@ func TestRepairNamesTheFlagForAMissingDataDirectory(t *testing.T) {
 	_, err := program.Run(t, "repair", "--config", s.path("serve.yaml"))
 	assert.ErrorContains(t, err, "add --data-is-lost")
 	assert.NoDirExists(t, s.path("data"))
+}
+
+func TestRepairOfALostDiskRejectsTheKubeconfigOfAnotherCluster(t *testing.T) {
+	skip.UnderRace(t)
+	t.Parallel()
+	other := &devRun{t: t, layout: dev.Layout{Dir: t.TempDir(), BasePort: devtest.Ports(t), Nodes: 1}}
+	other.start()
+	s := newStartable(t)
+	s.settle()
+	require.NoError(t, os.Mkdir(s.path("data"), 0o700))
+	repair := []string{"repair", "--config", s.path("serve.yaml"), "--data-is-lost", "--kubeconfig", other.layout.Path("kubeconfig")}
+
+	out, err := leaseholdProcess(repair...).CombinedOutput()
+	require.Error(t, err, "%s", out)
+	assert.Contains(t, string(out), "seems to be for another cluster: the members are at "+other.layout.Peer(1))
+	assert.NoFileExists(t, s.path("data/rejoin"))
+
+	s.run(append(repair, "--join", other.layout.Peer(1))...)
+	assert.FileExists(t, s.path("data/rejoin"))
 }
 
 func TestRecoveryCommandsNameTheMistakeAndChangeNothing(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -27,6 +28,7 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 		return err
 	}
 	r.dir, r.id, node.Join = node.Dir, node.ID, append(node.Join, r.join...)
+	r.configured = slices.AppendSeq(slices.Clone(node.Join), maps.Values(node.Initial))
 	if _, err := os.Stat(r.dir); errors.Is(err, os.ErrNotExist) && !r.dataLost {
 		return fmt.Errorf("the data directory %s does not exist. Check that its volume is mounted. If the data is really lost, add --data-is-lost", r.dir)
 	}
