@@ -58,13 +58,25 @@ var anySize = grpc.MaxCallRecvMsgSize(math.MaxInt32)
 type Client struct {
 	calls, bulk pb.KVClient
 	watches     pb.WatchClient
+	maintenance pb.MaintenanceClient
 	prefix      string
 }
 
 // New returns a Client for kube-apiserver's --etcd-prefix. Lists and watches use bulk, so that writes on calls do not queue behind them.
 func New(calls, bulk grpc.ClientConnInterface, prefix string) *Client {
 	calls, bulk = SkipLearners(calls), SkipLearners(bulk)
-	return &Client{calls: pb.NewKVClient(calls), bulk: pb.NewKVClient(bulk), watches: pb.NewWatchClient(bulk), prefix: prefix}
+	return &Client{
+		calls: pb.NewKVClient(calls), bulk: pb.NewKVClient(bulk), watches: pb.NewWatchClient(bulk), maintenance: pb.NewMaintenanceClient(bulk),
+		prefix: prefix,
+	}
+}
+
+// Version returns the version of one member, such as 3.5.7.
+func (c *Client) Version(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
+	defer cancel()
+	status, err := withLeader(ctx, c.maintenance.Status, &pb.StatusRequest{})
+	return status.GetVersion(), err
 }
 
 // Prefix returns the prefix of a resource's keys.

@@ -3,12 +3,24 @@ package move
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/leasehold/leasehold/httpapi/etcd/internal/mainetcd"
 )
+
+// crashingEtcd matches the releases of etcd that the transactions of a migration can crash: see etcd's issues 14110 and 14891.
+var crashingEtcd = regexp.MustCompile(`^3\.5\.[0-6]\b`)
+
+func (r *round) checkVersion(ctx context.Context) error {
+	version, err := r.Etcd.Version(ctx)
+	if err == nil && crashingEtcd.MatchString(version) {
+		return refuse("a migration can crash the main etcd, because it has version %q. Upgrade all its members to 3.5.7 or later", version)
+	}
+	return err
+}
 
 // checkSource returns nil if the Kubernetes cluster stores its Leases in the etcd that the nodes use. That may be an etcd for Leases
 // alone. The main etcd of such a cluster may have old Leases, so only a renewal is proof.

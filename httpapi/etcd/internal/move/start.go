@@ -58,6 +58,9 @@ func (r *round) mayStart(ctx context.Context) error {
 	if gate := r.gate.Gate; gate != "" && !r.isOurs(gate) {
 		return r.foreignGate("start")
 	}
+	if err := r.checkVersion(ctx); err != nil {
+		return err
+	}
 	if err := r.checkSource(ctx); err != nil {
 		return err
 	}

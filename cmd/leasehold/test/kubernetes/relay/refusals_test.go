@@ -59,6 +59,16 @@ func TestStartRefusesWhileANodeLacksTheMainEtcd(t *testing.T) {
 	assert.Contains(t, w.must("status"), "next: fix node-3")
 }
 
+func TestStartRefusesOnlyAnEtcdThatItCouldCrash(t *testing.T) {
+	t.Parallel()
+	t.Run("3.5.6", func(t *testing.T) {
+		w := newWorld(t, options{etcdVersion: "3.5.6"})
+		w.refused(`it has version "3.5.6"`, "start", "--force")
+		assert.Empty(t, w.stored("/registry/leasehold/"))
+	})
+	t.Run("3.5.16", func(t *testing.T) { newWorld(t, options{etcdVersion: "3.5.16"}).must("start") })
+}
+
 func TestStartRefusesNodesWithDifferentPrefixes(t *testing.T) {
 	newWorld(t, options{otherPrefix: 3}).refused("node-3: it uses /other/leasehold/gate", "start")
 }

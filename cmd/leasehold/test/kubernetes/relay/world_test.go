@@ -21,6 +21,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
@@ -53,9 +54,10 @@ var program = commandtest.Of(move.Command, func() *cobra.Command {
 
 // options shape a world.
 type options struct {
-	etcdMembers  int  // default 1
-	loneMember   bool // the nodes also know a member that has no leader
-	etcdMaxBytes uint // etcd's limit for a request
+	etcdMembers  int    // default 1
+	loneMember   bool   // the nodes also know a member that has no leader
+	etcdMaxBytes uint   // etcd's limit for a request
+	etcdVersion  string // if set, the version that etcd reports
 	seed         *fsm.State
 	quota        int64
 	shortRound   time.Duration
@@ -232,7 +234,11 @@ func (h hooked) through(request any, send func() error) error {
 }
 
 func (h hooked) Invoke(ctx context.Context, method string, request, response any, options ...grpc.CallOption) error {
-	return h.through(request, func() error { return h.ClientConn.Invoke(ctx, method, request, response, options...) })
+	err := h.through(request, func() error { return h.ClientConn.Invoke(ctx, method, request, response, options...) })
+	if status, ok := response.(*pb.StatusResponse); ok {
+		status.Version = cmp.Or(h.world.options.etcdVersion, status.Version)
+	}
+	return err
 }
 
 func (h hooked) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
