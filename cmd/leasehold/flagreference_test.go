@@ -80,7 +80,7 @@ func flagReference(t *testing.T) string {
 
 <!-- Generated from the code by: go test ./cmd/leasehold -run TestFlagReference -update -->
 
-This page lists every command of the leasehold binary, with its flags. For explanations and examples, run a command with --help.
+This page lists the commands of the leasehold binary, with their flags. For explanations and examples, run a command with --help.
 ` + "`leasehold serve` also reads its flags from [environment variables and a YAML file](configuration.md#flags-variables-and-yaml).\n")
 	commands := listedCommands(rootCommand())
 	common := commonFlags(commands)
@@ -103,7 +103,9 @@ func listedCommands(parent *cobra.Command) (commands []*cobra.Command) {
 			continue
 		}
 		commands = append(commands, command)
-		commands = append(commands, listedCommands(command)...)
+		if command.Name() != "chart" { // only the chart's own Jobs run its subcommands
+			commands = append(commands, listedCommands(command)...)
+		}
 	}
 	return commands
 }

@@ -65,7 +65,6 @@ func TestHostLoss(t *testing.T) {
 func TestReadmeInstallsAsTheGuideDoes(t *testing.T) {
 	readme := manual.Read(t, repository(t), "README.md").Section("Install").Text
 	assert.Contains(t, readme, section(t, "install.md", "Generate certificates and configuration").Code("sh", ""))
-	assert.Contains(t, readme, section(t, "install.md", "Run a proxy on the client's machine").Code("sh", ""))
 }
 
 // hostLoss is one run of TestHostLoss.

@@ -24,7 +24,7 @@ const (
 	queueLength = 7
 )
 
-// TestQueueTable prints the tables "Queues and bursts" of docs/reference/measurements.md. make lock-table runs it, and provides etcd. It
+// TestQueueTable prints the figures for queues and bursts in docs/reference/measurements.md. make lock-table runs it, and provides etcd. It
 // asserts no time.
 func TestQueueTable(t *testing.T) {
 	etcdctl := os.Getenv("LEASEHOLD_E2E_ETCDCTL")
