@@ -17,7 +17,7 @@ import (
 
 const (
 	// Number is the version of this program. Commits after a release keep its version until the next one is set.
-	Number = "v0.7.0"
+	Number = "v0.8.0"
 	// kubernetesVersion is the release of kube-apiserver whose behaviour is imitated.
 	kubernetesVersion = discovery.KubernetesVersion
 )

@@ -23,6 +23,6 @@ func TestMain(m *testing.M) {
 func TestVersionTellsOursAndKubernetes(t *testing.T) {
 	out, err := exec.Command(leasehold, "version").CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	assert.Contains(t, string(out), "leasehold v0.7.0\n")
+	assert.Contains(t, string(out), "leasehold v0.8.0\n")
 	assert.Contains(t, string(out), "Kubernetes API v1.37.2")
 }
