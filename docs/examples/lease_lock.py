@@ -10,6 +10,7 @@ import contextlib
 import datetime
 import json
 import logging
+import math
 import os
 import queue
 import signal
@@ -20,12 +21,13 @@ from typing import Callable, Iterator, NoReturn
 import urllib3
 from kubernetes import client
 from kubernetes.client.rest import ApiException
-from kubernetes.leaderelection import electionconfig, leaderelection
+from kubernetes.leaderelection import electionconfig
 from kubernetes.leaderelection.leaderelectionrecord import LeaderElectionRecord
 
 logger = logging.getLogger(__name__)
 
-# A holder such as leasehold lock names itself in this annotation until its work has stopped, even if somebody clears the holder.
+# lead and leasehold lock name themselves in this annotation until their work has stopped, even if somebody clears the holder.
+# It promises that the work stops before the Lease expires. Leasehold then refuses to delete, free or shorten the Lease.
 _MARK = "leasehold/stops-in-time"
 _EPOCH = "1970-01-01 00:00:00+00:00"
 
@@ -39,7 +41,8 @@ def lead(lock: LeaseLock, work: Callable[[threading.Event, int], object],
 
     The process exits at once with status 1 if the Lease is deleted or taken, or was not renewed for renew_deadline seconds.
     """
-    election = leaderelection.LeaderElection(electionconfig.Config(lock, lease_duration, renew_deadline, retry_period, work, None))
+    electionconfig.Config(lock, lease_duration, renew_deadline, retry_period, work, None)  # rejects unsafe timings
+    standby = _Standby(lock, lease_duration)
     stop = threading.Event()
     wake: queue.SimpleQueue[object] = queue.SimpleQueue()  # unlike an Event, it is safe to share with a signal handler
 
@@ -51,7 +54,7 @@ def lead(lock: LeaseLock, work: Callable[[threading.Event, int], object],
     with _stopping_on_signals(stop, wake), concurrent.futures.ThreadPoolExecutor(1) as pool:
         while not stop.is_set():
             sent = time.monotonic()
-            if election.try_acquire_or_renew():
+            if standby.try_acquire():
                 break
             pause()
         if stop.is_set():
@@ -103,20 +106,18 @@ class LeaseLock:
         spec = self.current.spec
         self.may_hold = spec.holder_identity == self.identity
         # The election acquires the Lease at once if any field of the record is None, and takes "" for the name of a holder.
-        holder = spec.holder_identity or (self.current.metadata.annotations or {}).get(_MARK) or None
         return True, LeaderElectionRecord(
-            holder, spec.lease_duration_seconds or 1, local(spec.acquire_time) or _EPOCH, local(spec.renew_time) or _EPOCH)
+            _claimant(self.current), spec.lease_duration_seconds or 1, local(spec.acquire_time) or _EPOCH, local(spec.renew_time) or _EPOCH)
 
     def create(self, name, namespace, election_record):
-        lease = client.V1Lease(metadata=client.V1ObjectMeta(name=name), spec=self.spec(election_record, 0))
+        lease = client.V1Lease(metadata=_with_mark(client.V1ObjectMeta(name=name), election_record), spec=self.spec(election_record, 0))
         return self.write(self.api.create_namespaced_lease, namespace, lease)
 
     def update(self, name, namespace, updated_record):
         """Updates the Lease, unless it has changed since get read it."""
         held = self.current.spec
         transitions = (held.lease_transitions or 0) + (updated_record.holder_identity not in (None, held.holder_identity))
-        (self.current.metadata.annotations or {}).pop(_MARK, None)  # left by a crash, it would delay every later handover
-        lease = client.V1Lease(metadata=self.current.metadata, spec=self.spec(updated_record, transitions))
+        lease = client.V1Lease(metadata=_with_mark(self.current.metadata, updated_record), spec=self.spec(updated_record, transitions))
         return self.write(self.api.replace_namespaced_lease, name, namespace, lease)
 
     def write(self, call, *args):
@@ -149,17 +150,69 @@ class LeaseLock:
             lease_transitions=transitions)
 
 
+class _MarkedRecord(LeaderElectionRecord):
+    """A record that is written with the mark. Only lead uses it, because LeaderElection.run does not stop its work."""
+
+
+class _Standby:
+    """Follows the Lease on the monotonic clock, and acquires it when every holder that it has seen must have stopped."""
+
+    def __init__(self, lock: LeaseLock, lease_duration: int) -> None:
+        self.lock = lock
+        self.lease_duration = lease_duration
+        self.last: client.V1Lease | None = None
+        self.expires_at = -math.inf  # when the holder of last has stopped
+        self.deleted_until = -math.inf  # when the holders of deleted Leases have stopped
+
+    def try_acquire(self) -> bool:
+        lock = self.lock
+        found, failure = lock.get(lock.name, lock.namespace)
+        if not found and _code(failure) != 404:
+            return False
+        lease, now = lock.current if found else None, time.monotonic()
+        self.observe(lease, now)
+        if now < max(self.expires_at, self.deleted_until):
+            return False
+        held = lease and lease.spec.holder_identity == lock.identity  # after a restart, or if a response was lost
+        record = _MarkedRecord(lock.identity, str(self.lease_duration), _acquired(lease) if held else _now(), _now())
+        return (lock.update if found else lock.create)(lock.name, lock.namespace, record)
+
+    def observe(self, lease: client.V1Lease | None, now: float) -> None:
+        last, self.last = self.last, lease
+        if last and (not lease or lease.metadata.uid != last.metadata.uid):
+            grace = self.grace(last)  # count from now, because a renewal or a new holder may have come unseen
+            self.deleted_until = max(self.deleted_until, now + (grace if 0 < grace < math.inf else self.lease_duration))
+            logger.info("waiting, the Lease was deleted and its holder may still work")
+        if not lease:
+            self.expires_at = now
+        elif not last or lease.metadata.resource_version != last.metadata.resource_version:
+            self.expires_at = now + self.grace(lease)
+            if self.expires_at > now and (not last or _claimant(last) != _claimant(lease)):
+                logger.info("waiting, the holder is %s", _claimant(lease))
+
+    def grace(self, lease: client.V1Lease) -> float:
+        """Returns how many seconds another process may work after this version was written, by the rules of leasehold lock."""
+        holder, duration = lease.spec.holder_identity, lease.spec.lease_duration_seconds
+        if _claimant(lease) in (None, self.lock.identity):
+            return 0
+        if not holder:  # cleared by somebody else, who may have shortened it too
+            return max(duration or 0, self.lease_duration)
+        if not duration:
+            return math.inf
+        return duration if holder == _mark(lease) else 1.5 * duration  # client-go can outlive its Lease
+
+
 def _renew(lock: LeaseLock) -> bool:
-    """Renews the Lease, or exits if it is lost. The election would acquire it again, although the token is outdated."""
+    """Renews the Lease, or exits if it is lost. Acquiring it again would leave the work with an outdated token."""
     found, record = lock.get(lock.name, lock.namespace)
     if not found:
         if _code(record) == 404:
             _exit("it was deleted")
         return False
-    if record.holder_identity != lock.identity:
-        _exit(f"its holder is now {record.holder_identity or 'empty'}")
-    record.renew_time = _now()
-    return lock.update(lock.name, lock.namespace, record)
+    holder = lock.current.spec.holder_identity
+    if holder != lock.identity:
+        _exit(f"its holder is now {holder or 'empty'}")
+    return lock.update(lock.name, lock.namespace, _MarkedRecord(holder, record.lease_duration, _acquired(lock.current), _now()))
 
 
 def _release(lock: LeaseLock) -> None:
@@ -174,7 +227,7 @@ def _release(lock: LeaseLock) -> None:
             continue
         if record.holder_identity != lock.identity:
             return
-        if lock.update(lock.name, lock.namespace, LeaderElectionRecord(None, 1, record.acquire_time, _now())):
+        if lock.update(lock.name, lock.namespace, LeaderElectionRecord(None, 1, _acquired(lock.current), _released(lock.current))):
             return
     logger.warning("could not release the Lease %s/%s, so standbys may have to wait until it expires", lock.namespace, lock.name)
 
@@ -223,6 +276,34 @@ def _code(failure: ApiException) -> int:
         return json.loads(failure.body)["code"]
     except (TypeError, ValueError, KeyError):
         return 0
+
+
+def _mark(lease: client.V1Lease) -> str | None:
+    return (lease.metadata.annotations or {}).get(_MARK)
+
+
+def _claimant(lease: client.V1Lease) -> str | None:
+    """Returns who may be working: the holder, or else the holder that has not confirmed its release."""
+    return lease.spec.holder_identity or _mark(lease) or None
+
+
+def _with_mark(metadata: client.V1ObjectMeta, record: LeaderElectionRecord) -> client.V1ObjectMeta:
+    """Sets or removes the mark. One that a crash left would delay every later handover."""
+    metadata.annotations = {key: value for key, value in (metadata.annotations or {}).items() if key != _MARK}
+    if isinstance(record, _MarkedRecord):
+        metadata.annotations[_MARK] = record.holder_identity
+    return metadata
+
+
+def _acquired(lease: client.V1Lease) -> str:
+    """Returns acquireTime, which identifies the term and must not change. A record's local time is ambiguous when summer time ends."""
+    return lease.spec.acquire_time.isoformat() if lease.spec.acquire_time else _now()
+
+
+def _released(lease: client.V1Lease) -> str:
+    """Returns the renewTime of a release. Only a later one proves it, even if the clock was set back."""
+    now = datetime.datetime.now(datetime.timezone.utc)
+    return max(now, (lease.spec.renew_time or now) + datetime.timedelta(microseconds=1)).isoformat()
 
 
 def _now() -> str:

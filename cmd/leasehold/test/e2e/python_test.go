@@ -58,7 +58,7 @@ func TestDocumentedPythonElectorReleasesItsLease(t *testing.T) {
 	}
 	standby := func() *devtest.Process {
 		p := start(s.command[0], "-c", program)
-		awaitSubmatch(t, p, "(yet to finish) lease_duration")
+		awaitSubmatch(t, p, "(waiting), the holder is")
 		return p
 	}
 	awaitTerm := func(p *devtest.Process, term int) {
@@ -107,7 +107,7 @@ func TestDocumentedPythonElectorReleasesItsLease(t *testing.T) {
 		previous = token
 	}
 
-	s.check(t, c, 11, "leads")
+	s.check(t, c, 20, "leads")
 }
 
 // lockedProgram prints what the documented program prints, but leaves the election to leasehold lock.
