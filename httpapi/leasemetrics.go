@@ -31,7 +31,7 @@ type leaseMetrics struct {
 
 var (
 	objectsDesc = prometheus.NewDesc("apiserver_storage_objects", "Objects stored, by resource.", []string{"resource"}, nil)
-	leasesDesc  = prometheus.NewDesc("leasehold_leases", "Leases stored, by namespace. The 100 largest namespaces have their own series, the others share one.", []string{"namespace"}, nil)
+	leasesDesc  = prometheus.NewDesc("leasehold_leases", "Leases stored, by namespace. The 100 largest namespaces each have a series; all others share one.", []string{"namespace"}, nil)
 	expiredDesc = prometheus.NewDesc("leasehold_expired_leases", "Expired Leases that still name a holder, by namespace. Namespaces are grouped as in leasehold_leases.", []string{"namespace"}, nil)
 )
 

@@ -10,7 +10,7 @@ import (
 const lateAfter = time.Second
 
 var (
-	lagDesc  = prometheus.NewDesc("leasehold_watch_lag_seconds", "Lag of the slowest watch: the age of the oldest applied change not yet sent to the watching client, in seconds. 0 if no watch lags.", nil, nil)
+	lagDesc  = prometheus.NewDesc("leasehold_watch_lag_seconds", "Lag of the slowest watch: the age of the oldest change that this node has applied but not yet sent. 0 if no watch lags.", nil, nil)
 	lateDesc = prometheus.NewDesc("leasehold_watches_late", "Open watches that are more than 1 second behind in sending changes to their client.", nil, nil)
 )
 
@@ -20,7 +20,7 @@ var (
 func newDelivery() prometheus.Histogram {
 	return prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "leasehold_watch_delivery_seconds",
-		Help:    "Time from when a watch picks up a change until the change is written to the client's connection, in seconds. Changes that are sent together count as one observation.",
+		Help:    "Time that a watch takes to write a change to the client's connection after picking the change up. Changes that are sent together count as one observation.",
 		Buckets: []float64{0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30},
 	})
 }

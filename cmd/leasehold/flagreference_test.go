@@ -80,11 +80,11 @@ func flagReference(t *testing.T) string {
 
 <!-- Generated from the code by: go test ./cmd/leasehold -run TestFlagReference -update -->
 
-This page lists the commands of the leasehold binary, with their flags. For explanations and examples, run a command with --help.
+For explanations and examples, run a command with --help.
 ` + "`leasehold serve` also reads its flags from [environment variables and a YAML file](configuration.md#flags-variables-and-yaml).\n")
 	commands := listedCommands(rootCommand())
 	common := commonFlags(commands)
-	page.WriteString("\nThese common flags are described once, and each command names those that it has:\n" + flagTableHeader)
+	page.WriteString("\nSeveral commands share the following flags. Each command's section lists the ones it accepts:\n" + flagTableHeader)
 	for _, name := range slices.Sorted(maps.Keys(common)) {
 		page.WriteString(common[name])
 	}

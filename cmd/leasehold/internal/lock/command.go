@@ -131,7 +131,7 @@ func Command() *cobra.Command {
 		"Lease duration (15s to 24h, in whole seconds): how long others wait to take over if the holder stops renewing")
 	flags.DurationVar(&o.wait, "wait", 0, "how long to wait for the Lease, such as 0 or 5m; exit with status 75 if a live client still holds the Lease after this time (default no limit)")
 	flags.DurationVar(&o.gracePeriod, "grace-period", defaultGracePeriod,
-		"how long to keep the Lease and wait for child processes after the command exits, before they are terminated. After a stop signal, this is the time that they have to shut down")
+		"how long to keep the Lease after the command exits, waiting for child processes before terminating them. After a stop signal, child processes get this long to shut down")
 	flags.BoolVar(&o.keepDetached, "keep-detached", false,
 		"let the command's detached (setsid) processes, such as gpg-agent or a shared ssh connection, keep running after the Lease is released. Applies only if the command exits on its own")
 	flags.StringVar(&o.signalMode, "signal-mode", signalGroup,

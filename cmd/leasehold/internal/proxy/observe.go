@@ -15,9 +15,9 @@ import (
 
 var (
 	upMetric = prometheus.NewDesc("leasehold_proxy_backend_up",
-		"1 if the node reports that it is ready; the proxy then sends connections to it. Absent while --idle-checks=false has paused the health checks.", []string{"backend"}, nil)
+		"1 if the node reports that it is ready; the proxy then sends connections to it. Absent while health checks are paused (--idle-checks=false).", []string{"backend"}, nil)
 	successMetric = prometheus.NewDesc("leasehold_proxy_backend_last_success_timestamp_seconds",
-		"Unix time at which the node last reported ready; 0 if it never has. Absent while --idle-checks=false has paused the health checks.", []string{"backend"}, nil)
+		"Unix time at which the node last reported ready; 0 if it never has. Absent while health checks are paused (--idle-checks=false).", []string{"backend"}, nil)
 	openMetric = prometheus.NewDesc("leasehold_proxy_connections",
 		"Client connections that are open to the node.", []string{"backend"}, nil)
 	takenMetric = prometheus.NewDesc("leasehold_proxy_connections_total",

@@ -217,7 +217,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.podUID, "pod-uid", "",
 		"UID of this node's Pod in a StatefulSet; lets the node rejoin the cluster automatically after losing its volume, or after a recovery from quorum loss")
 	flags.StringVar(&c.podKubeconfig, "pod-kubeconfig", "", "administrator's kubeconfig with a context for each Pod of the StatefulSet; used with --pod-uid")
-	flags.String("pod-config", "", "YAML file with further settings that belong to this Pod, while all Pods share the ConfigMap of --config")
+	flags.String("pod-config", "", "YAML file with settings for this Pod only, in addition to the shared settings in --config")
 	flags.BoolVar(&c.SharedCA, "shared-ca", false,
 		"declare that --peer-ca-file and --client-ca-file are deliberately the same CA, such as kubeadm's etcd CA; "+
 			"anyone with a client certificate from that CA is an administrator")

@@ -83,9 +83,9 @@ func metricReference(t *testing.T) string {
 
 	return "# Metrics\n\n<!-- Generated from the code by: " + writeMetricPage + " -->\n\n" +
 		"This page lists the Prometheus metrics of a node and of the load balancer. [Monitoring](../operations/monitoring.md#metrics) shows\n" +
-		"how to scrape them. Both also serve the standard `process_*` and `go_*` metrics. A metric with labels may be absent until its\n" +
+		"how to scrape them. Nodes and the load balancer also serve the standard `process_*` and `go_*` metrics. A metric with labels may be absent until its\n" +
 		"first event.\n\n" +
-		"Unless its description gives another type, a metric is a counter if its name ends in `_total`, and a gauge otherwise.\n" +
+		"Metrics ending in `_total` are counters and the rest are gauges, unless the description gives another type.\n" +
 		metricTable("The node and its log", "A gauge whose description starts with \"Whether\" is 1 for yes and 0 for no.", describeMetrics(t, node)) +
 		metricTable("Requests, objects and watches", "Metrics without the prefix `leasehold_` have the same names as in kube-apiserver.", describeMetrics(t, api)) +
 		metricTable("Holders of Leases", "See [Find out who held a Lease](../operations/leases.md#find-out-who-held-a-lease) and [Alert on a missing leader or job](../operations/leases.md#alert-on-a-missing-leader-or-job).", describeMetrics(t, holders.New(nil, "", nil))) +
@@ -103,7 +103,7 @@ func metricReference(t *testing.T) string {
 func raftSection() string {
 	return fmt.Sprintf("\n## The Raft library\n\n"+
 		"The alerts and the dashboard use none of the library's `raft_*` metrics, which are described in `/metrics` and\n"+
-		"[in the source](../../cmd/leasehold/internal/serve/nodemetrics/rafthelp.go). Each disappears %.0f minutes after its last update.\n",
+		"[in the source](../../cmd/leasehold/internal/serve/nodemetrics/rafthelp.go). Each such metric disappears %.0f minutes after its last update.\n",
 		nodemetrics.RaftKept.Minutes())
 }
 

@@ -98,9 +98,9 @@ permission.`,
 	flags.BoolVar(&d.DryRun, "dry-run", false, "only check what would change on the hosts; exit with 0 if nothing would change, 3 if something would, and 4 if anyone would lose a permission")
 	flags.BoolVar(&d.Yes, "yes", false, "do not ask for confirmation if the change removes a permission")
 	flags.StringArrayVar(&d.Unrevoke, "unrevoke", nil, "user, node ID or certificate fingerprint that this command is allowed to remove from the hosts' revocation lists")
-	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host; checking the new files on a host may take 3 times as long, starting new nodes 6 times, and installing the files 12 times")
-	flags.StringVar(&d.Only, "only", "", `set to "certificates" to install only the nodes' renewed certificates; they are then installed on each host that accepts them, even if another host rejects them`)
-	flags.BoolVar(&d.ClientsUpdated, "clients-updated", false, "confirm that all clients have their current files, so that the command may remove the last node that their earlier files name")
+	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host. Other steps get a multiple: 3x to check a host's new files, 6x to start new nodes, 12x to install the files")
+	flags.StringVar(&d.Only, "only", "", `set to "certificates" to install only the nodes' renewed certificates; if one host rejects its certificates, the others still get theirs`)
+	flags.BoolVar(&d.ClientsUpdated, "clients-updated", false, "confirm that all clients have their updated files; required to remove the last node listed in a client's old kubeconfig")
 	return command
 }
 

@@ -64,7 +64,7 @@ keys. Afterwards, replace the CAs with "leasehold pki rotate start --lost-keys".
 	flags.BoolVar(&i.Adopt, "adopt", false, "rebuild a lost pki directory from the hosts of a running cluster")
 	settings.List(flags, &i.Replace, "replace", "ID or host of one existing node to replace with the new HOST; implies --join")
 	settings.List(flags, &i.Remove, "remove", "ID or host of a node to remove; its certificates are revoked. This also undoes --join")
-	settings.List(flags, &i.Keep, "keep", "ID or host of a node whose removal to undo, before a delivery has removed it")
+	settings.List(flags, &i.Keep, "keep", "undo --remove for this node ID or host; works only until a delivery removes the node")
 	registerAuthorities(&i.Place, flags)
 	flags.IntVar(&i.Place.Days, "days", ca.CertificateDays, "validity of the node and admin certificates, in days")
 	return command

@@ -95,7 +95,7 @@ nodes, and "leasehold init --join" to add one.`,
 	flags := command.Flags()
 	flags.StringVar(&id, "id", "", `ID of the node, as in "leasehold serve --id"`)
 	settings.List(flags, &names, "name", "DNS name or IP address of the node or its load balancer; localhost is added if the CA permits it")
-	flags.BoolVar(&keep, "keep-names", true, "when --force replaces a certificate, keep its DNS names and IP addresses, in addition to those in --name")
+	flags.BoolVar(&keep, "keep-names", true, "when --force replaces a certificate, keep its DNS names and IP addresses; --name adds to them")
 	flags.StringVar(&dir, "out", "", "directory to write to (default a subdirectory of --dir named after --id)")
 	registerPlace(&place, flags, ca.CertificateDays)
 	return command

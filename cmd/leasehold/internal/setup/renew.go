@@ -71,9 +71,9 @@ renew one client, use "leasehold kubeconfig --force".`,
 	registerAuthorities(&i.Place, command.Flags())
 	command.Flags().IntVar(&i.Place.Days, "days", ca.CertificateDays, "validity of the new certificates, in days; if not set, the previous validity is kept")
 	command.Flags().StringVar(&i.Kubeadm, "kubeadm", "", "kubeadm's certificate directory (default the directory that \"leasehold init\" used)")
-	command.Flags().BoolVar(&clients, "clients", false, "renew client certificates instead of node certificates; only those due for renewal are renewed")
+	command.Flags().BoolVar(&clients, "clients", false, "renew the client certificates that are due, instead of node certificates")
 	command.Flags().BoolVar(&dryRun, "dry-run", false, "list the certificates that are due for renewal, without renewing them; requires --clients")
-	command.Flags().BoolVar(&ifDue, "if-due", false, "renew the node and admin certificates only if they are due; also writes renew.sh to --dir, a script that installs them. Intended for a daily job")
+	command.Flags().BoolVar(&ifDue, "if-due", false, "renew the node and admin certificates only if they are due, and write the install script renew.sh to --dir. Intended for a daily job")
 	command.MarkFlagsMutuallyExclusive("clients", "if-due")
 	return command
 }

@@ -15,7 +15,7 @@ import (
 
 func registerPerson(p *ca.Person, flags *pflag.FlagSet) {
 	flags.StringVar(&p.User, "user", "", "name of the user")
-	flags.StringArrayVar(&p.Groups, "group", nil, "group to put the user in; the group system:masters has all permissions. If you renew with --force and specify no permissions, the user keeps the previous ones")
+	flags.StringArrayVar(&p.Groups, "group", nil, "group to put the user in; the group system:masters has all permissions. Renewing with --force keeps the user's permissions unless you specify new ones")
 }
 
 func checkClientFlags(who ca.Person, out string) error {

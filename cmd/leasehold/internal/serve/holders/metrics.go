@@ -31,7 +31,7 @@ const (
 
 var (
 	takeoversDesc = prometheus.NewDesc("leasehold_lease_recent_takeovers",
-		"How often, in the last 30 minutes, a Lease changed holder without a release, or a run under 'leasehold lock' or leaselock.Lead failed. The value is capped at 50. At most 20 Leases are reported: those with a value of at least 3, or at least 5 if there are too many. Servers' identity Leases are not reported.",
+		"Takeovers of a Lease in the last 30 minutes, capped at 50. A takeover is a holder change without a release, or a failed run of 'leasehold lock' or leaselock.Lead. Up to 20 Leases with at least 3 takeovers are reported. If more qualify, the minimum rises to 5. Servers' identity Leases are not reported.",
 		[]string{"lease"}, nil)
 	expiredDesc = prometheus.NewDesc("leasehold_recently_expired_leases",
 		"Leases that expired in the last 10 minutes. Counts only those that are still expired or were taken over by another holder.", nil, nil)

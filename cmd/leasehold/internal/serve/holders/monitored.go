@@ -31,15 +31,15 @@ const (
 const lostFile = ".lost-labels"
 
 var (
-	hasHolderDesc = monitoredLeaseDesc("leasehold_lease_has_holder", "Whether a Lease labeled leasehold/monitor has a holder and has not expired. It is 0 after an eviction, and while a time in the future leaves that unknown.")
+	hasHolderDesc = monitoredLeaseDesc("leasehold_lease_has_holder", "Whether a Lease labeled leasehold/monitor has a holder and has not expired. Also 0 after the holder is evicted, or while a future timestamp makes the Lease's expiry unknown.")
 	renewalDesc   = monitoredLeaseDesc("leasehold_lease_last_renewal_timestamp_seconds", "When a Lease labeled leasehold/monitor was last acquired, renewed or released.")
 	lastRunDesc   = monitoredLeaseDesc("leasehold_lease_last_run_timestamp_seconds",
-		"Time at which the last run under a monitored Lease, such as a 'leasehold lock' command, finished. The result label is succeeded, failed, stopped (on request), expired (stopped renewing) or unknown (no result recorded).", "result")
+		"When the last job that held a monitored Lease finished, for example a 'leasehold lock' command. The result label is succeeded, failed, stopped (on request), expired (stopped renewing) or unknown (no result recorded).", "result")
 	lostDesc = monitoredLeaseDesc("leasehold_lease_label_lost",
-		"1 if a monitored Lease was deleted, or a client overwrote its leasehold/monitor label, in the last 7 days, and it has not been labeled again.")
+		"1 for 7 days after a monitored Lease is deleted or a client overwrites its leasehold/monitor label. Labeling the Lease again clears this metric.")
 	monitoredDesc = prometheus.NewDesc("leasehold_monitored_leases", "Leases that are monitored because of the label leasehold/monitor.", nil, nil)
 	omittedDesc   = prometheus.NewDesc("leasehold_monitored_leases_omitted",
-		"Monitored Leases that have no per-Lease metrics, because of the limit of 1,000 Leases for all namespaces together. Within a namespace, healthy Leases are left out first.", nil, nil)
+		"Monitored Leases that have no per-Lease metrics, which are limited to 1,000 Leases across all namespaces. Within a namespace, healthy Leases are left out first.", nil, nil)
 )
 
 func monitoredLeaseDesc(name, help string, labels ...string) *prometheus.Desc {

@@ -49,7 +49,7 @@ func nodeGauges() []nodeGauge {
 		{"leasehold_raft_last_index", "Last log index stored.", func(s *cluster.Status) float64 { return float64(s.LastIndex) }},
 		{"leasehold_raft_snapshot_index", "Last log index in a snapshot.", func(s *cluster.Status) float64 { return float64(s.SnapshotIndex) }},
 		{"leasehold_agreed_index", "Last log index at which a majority of the members had the same data as this node. Checked once a minute; 0 until the first match.", func(s *cluster.Status) float64 { return float64(s.AgreedIndex) }},
-		{"leasehold_raft_last_contact_seconds", "Time since the last contact with the leader; 0 on the leader, +Inf if there was none since the node started.", lastContact},
+		{"leasehold_raft_last_contact_seconds", "Time since the last contact with the leader; 0 on the leader, +Inf if the node has had no contact since starting.", lastContact},
 	}
 }
 
