@@ -68,7 +68,7 @@ def lead(lock: LeaseLock, work: Callable[[threading.Event, int], object],
             pause()
             while not working.done():
                 sent = time.monotonic()
-                if _renew(lock):
+                if _renew(lock, lease_duration):
                     watchdog.cancel()
                     watchdog = _exit_at(sent + renew_deadline)
                 pause()
@@ -186,9 +186,11 @@ class _Standby:
         if not lease:
             self.expires_at = now
         elif not last or lease.metadata.resource_version != last.metadata.resource_version:
-            self.expires_at = now + self.grace(lease)
+            former, self.expires_at = self.expires_at, now + self.grace(lease)
+            if last and last.spec.renew_time == lease.spec.renew_time and former < math.inf:  # an edit, which the holder may not have noticed
+                self.expires_at = max(self.expires_at, former)
             if self.expires_at > now and (not last or _claimant(last) != _claimant(lease)):
-                logger.info("waiting, the holder is %s", _claimant(lease))
+                logger.info("waiting, the holder is %r", _claimant(lease))
 
     def grace(self, lease: client.V1Lease) -> float:
         """Returns how many seconds another process may work after this version was written, by the rules of leasehold lock."""
@@ -202,7 +204,7 @@ class _Standby:
         return duration if holder == _mark(lease) else 1.5 * duration  # client-go can outlive its Lease
 
 
-def _renew(lock: LeaseLock) -> bool:
+def _renew(lock: LeaseLock, lease_duration: int) -> bool:
     """Renews the Lease, or exits if it is lost. Acquiring it again would leave the work with an outdated token."""
     found, record = lock.get(lock.name, lock.namespace)
     if not found:
@@ -211,8 +213,8 @@ def _renew(lock: LeaseLock) -> bool:
         return False
     holder = lock.current.spec.holder_identity
     if holder != lock.identity:
-        _exit(f"its holder is now {holder or 'empty'}")
-    return lock.update(lock.name, lock.namespace, _MarkedRecord(holder, record.lease_duration, _acquired(lock.current), _now()))
+        _exit(f"its holder is now {holder!r}")
+    return lock.update(lock.name, lock.namespace, _MarkedRecord(holder, str(lease_duration), _acquired(lock.current), _now()))
 
 
 def _release(lock: LeaseLock) -> None:
@@ -296,7 +298,7 @@ def _with_mark(metadata: client.V1ObjectMeta, record: LeaderElectionRecord) -> c
 
 
 def _acquired(lease: client.V1Lease) -> str:
-    """Returns acquireTime, which identifies the term and must not change. A record's local time is ambiguous when summer time ends."""
+    """Returns acquireTime, which identifies this period of leadership and must not change. A record's local time is ambiguous when summer time ends."""
     return lease.spec.acquire_time.isoformat() if lease.spec.acquire_time else _now()
 
 

@@ -133,6 +133,22 @@ def standby_waits_longer_for_other_clients() -> None:
 
 
 @check
+def standby_waits_for_a_holder_that_somebody_cleared() -> None:
+    hold("cleared", marked=False)
+    equal(5400, starts_at("cleared", {0: None, 10: lambda name: give(name, None), 5399: None, 5400: None}))
+
+
+@check
+def renewal_restores_an_edited_duration() -> None:
+    def work(stop: threading.Event, token: int) -> None:
+        edited = api.patch_namespaced_lease("lengthened", NAMESPACE, {"spec": {"leaseDurationSeconds": 86400}})
+        changes = watch.Watch().stream(api.list_namespaced_lease, NAMESPACE, resource_version=edited.metadata.resource_version, timeout_seconds=PATIENCE)
+        equal(3000, next(changes)["object"].spec.lease_duration_seconds)
+
+    lead(lock("lengthened"), work, lease_duration=3000, renew_deadline=2000, retry_period=1)
+
+
+@check
 def standby_takes_over_after_an_eviction() -> None:
     hold("evicted")
     equal(5410, starts_at("evicted", {0: None, 10: lambda name: give(name, "evicted"), 5409: None, 5410: None}))
