@@ -7,6 +7,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/leasehold/leasehold/httpapi/etcd/internal/mainetcd"
 )
@@ -16,6 +18,9 @@ var crashingEtcd = regexp.MustCompile(`^3\.5\.[0-6]\b`)
 
 func (r *round) checkVersion(ctx context.Context) error {
 	version, err := r.Etcd.Version(ctx)
+	if status.Code(err) == codes.PermissionDenied { // only releases after 3.5.6 can require the role root for this call
+		return nil
+	}
 	if err == nil && crashingEtcd.MatchString(version) {
 		return refuse("a migration can crash the main etcd, because it has version %q. Upgrade all its members to 3.5.7 or later", version)
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/leasehold/leasehold/fsm"
@@ -67,6 +69,17 @@ func TestStartRefusesOnlyAnEtcdThatItCouldCrash(t *testing.T) {
 		assert.Empty(t, w.stored("/registry/leasehold/"))
 	})
 	t.Run("3.5.16", func(t *testing.T) { newWorld(t, options{etcdVersion: "3.5.16"}).must("start") })
+	t.Run("only root may ask", func(t *testing.T) {
+		w := newWorld(t, options{})
+		deny := hook(func(_ int, request any, send func() error) error {
+			if _, ok := request.(*pb.StatusRequest); ok {
+				return rpctypes.ErrGRPCPermissionDenied
+			}
+			return send()
+		})
+		w.hook.Store(&deny)
+		w.must("start")
+	})
 }
 
 func TestStartRefusesNodesWithDifferentPrefixes(t *testing.T) {
