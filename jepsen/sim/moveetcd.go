@@ -189,6 +189,8 @@ func (c *etcdConn) Invoke(ctx context.Context, method string, request, reply any
 	case *pb.TxnRequest:
 		c.permitTxn(request)
 		response, err = c.txn(ctx, request)
+	case *pb.StatusRequest:
+		response = &pb.StatusResponse{Version: "3.7.0"}
 	default:
 		err = fmt.Errorf("%s made an unexpected call to the main etcd: %s", c.who, method)
 		c.trial.fail(err)
