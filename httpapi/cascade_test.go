@@ -89,3 +89,23 @@ func TestADirectDeleteDoesNotBeginToWait(t *testing.T) {
 	d.do(t, "DELETE", leasesPath+"/a?propagationPolicy=Foreground", "")
 	assert.Equal(t, 404, d.do(t, "GET", leasesPath+"/a", "").StatusCode)
 }
+
+func TestADirectDeleteCannotOrphanTheDependentsOfAKubernetesCluster(t *testing.T) {
+	const lease = leasesPath + "/a"
+	for _, path := range []string{
+		lease + "?propagationPolicy=Orphan",
+		lease + "?orphanDependents=true",
+		leasesPath + "?propagationPolicy=Orphan",
+	} {
+		d := openJoinedDoor(t)
+		before := d.do(t, "GET", lease, "").body
+		response := d.do(t, "DELETE", path, "")
+		assert.Equal(t, 400, response.StatusCode, path)
+		assert.Contains(t, response.body, "send this delete to kube-apiserver", path)
+		assert.Equal(t, before, d.do(t, "GET", lease, "").body, path)
+
+		require.Equal(t, 200, d.do(t, "DELETE", path, "", "Via", "proxy").StatusCode, path)
+		assert.Equal(t, 200, d.do(t, "DELETE", path, "").StatusCode, "the finalizer is stored now: %s", path)
+		assert.Contains(t, d.do(t, "GET", lease, "").body, `"finalizers":["orphan"]`, path)
+	}
+}

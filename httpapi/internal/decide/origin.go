@@ -1,7 +1,10 @@
 package decide
 
 import (
+	"slices"
+
 	coordinationv1 "k8s.io/api/coordination/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/leasehold/leasehold/httpapi/kinds/object"
@@ -30,4 +33,19 @@ func (k *Kind) awaited(current object.Object, origin Origin) []string {
 		return current.GetFinalizers()
 	}
 	return []string{metav1.FinalizerOrphanDependents, metav1.FinalizerDeleteDependents}
+}
+
+// protectDependents rejects a direct delete that asks to orphan the dependents, unless current already has that finalizer. The object
+// would vanish without it, and the cluster's garbage collector would delete the dependents.
+func (k *Kind) protectDependents(current object.Object, options *metav1.DeleteOptions, origin Origin) error {
+	if origin != BesideKubernetes || k.Resource.Group != coordinationv1.GroupName {
+		return nil
+	}
+	stored := current.GetFinalizers()
+	wanted := object.FinalizersForDelete(stored, options)
+	if !slices.Contains(wanted, metav1.FinalizerOrphanDependents) || slices.Contains(stored, metav1.FinalizerOrphanDependents) {
+		return nil
+	}
+	return apierrors.NewBadRequest("the Kubernetes cluster's garbage collector would delete the dependents instead of orphaning them: " +
+		"send this delete to kube-apiserver, or omit --cascade=orphan")
 }
