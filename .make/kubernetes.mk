@@ -27,7 +27,7 @@ kubernetes: $(OTHER:%=%/kube-apiserver) $(OLDETCD) ## Run all storage tests, the
 # The newest Kubernetes that is tested, the toolchain that it needs, and the tests of make e2e that use its libraries as clients.
 NEW_GO     := GOTOOLCHAIN=go1.27.5
 NEW_CLIENT := 0.38.0
-NEW_SERVER := 1.38.0-rc.0
+NEW_SERVER := 1.38.0
 NEW_DIR    := $(CURDIR)/bin/newest-$(NEW_SERVER)
 NEW_MODULE  = cd $(E2E) && $(NEW_GO) GOFLAGS='$(GOFLAGS) -mod=mod -modfile=$(NEW_DIR)/client.mod'
 NEW_FILES  := clientverbs contention coordinated election events informer kubelet leasecandidate loadconfig_linux manager
