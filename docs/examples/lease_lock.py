@@ -42,6 +42,8 @@ def lead(lock: LeaseLock, work: Callable[[threading.Event, int], object],
     The process exits at once with status 1 if the Lease is deleted or taken, or was not renewed for renew_deadline seconds.
     """
     electionconfig.Config(lock, lease_duration, renew_deadline, retry_period, work, None)  # rejects unsafe timings
+    if renew_deadline > lease_duration - 1:
+        raise ValueError("renew_deadline must be at least 1 s shorter than lease_duration, so that the process can exit in time")
     standby = _Standby(lock, lease_duration)
     stop = threading.Event()
     wake: queue.SimpleQueue[object] = queue.SimpleQueue()  # unlike an Event, it is safe to share with a signal handler
@@ -182,12 +184,14 @@ class _Standby:
         if last and (not lease or lease.metadata.uid != last.metadata.uid):
             grace = self.grace(last)  # count from now, because a renewal or a new holder may have come unseen
             self.deleted_until = max(self.deleted_until, now + (grace if 0 < grace < math.inf else self.lease_duration))
+            if self.expires_at < math.inf:  # later than that if the Lease was shortened first
+                self.deleted_until = max(self.deleted_until, self.expires_at)
             logger.info("waiting, the Lease was deleted and its holder may still work")
         if not lease:
             self.expires_at = now
         elif not last or lease.metadata.resource_version != last.metadata.resource_version:
             former, self.expires_at = self.expires_at, now + self.grace(lease)
-            if last and last.spec.renew_time == lease.spec.renew_time and former < math.inf:  # an edit, which the holder may not have noticed
+            if last and _is_edit(last, lease) and former < math.inf:
                 self.expires_at = max(self.expires_at, former)
             if self.expires_at > now and (not last or _claimant(last) != _claimant(lease)):
                 logger.info("waiting, the holder is %r", _claimant(lease))
@@ -202,6 +206,16 @@ class _Standby:
         if not duration:
             return math.inf
         return duration if holder == _mark(lease) else 1.5 * duration  # client-go can outlive its Lease
+
+
+def _is_edit(last: client.V1Lease, lease: client.V1Lease) -> bool:
+    """Returns whether lease is no renewal, release or takeover of last. The holder of last may then work on without noticing it."""
+    before, after = last.spec, lease.spec
+    if not after.renew_time or (before.renew_time and after.renew_time <= before.renew_time):
+        return True
+    if not after.holder_identity:
+        return bool(_mark(lease))  # client-go's late release leaves the mark
+    return after.holder_identity != before.holder_identity and (after.lease_transitions or 0) <= (before.lease_transitions or 0)
 
 
 def _renew(lock: LeaseLock, lease_duration: int) -> bool:

@@ -107,7 +107,7 @@ func TestDocumentedPythonElectorReleasesItsLease(t *testing.T) {
 		previous = token
 	}
 
-	s.check(t, c, 22, "leads")
+	s.check(t, c, 24, "leads")
 }
 
 // lockedProgram prints what the documented program prints, but leaves the election to leasehold lock.

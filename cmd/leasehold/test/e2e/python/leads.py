@@ -139,6 +139,31 @@ def standby_waits_for_a_holder_that_somebody_cleared() -> None:
 
 
 @check
+def edit_does_not_shorten_the_wait() -> None:
+    def edit(annotations: Optional[dict] = None, **spec: object) -> Callable[[str], object]:
+        return lambda name: api.patch_namespaced_lease(name, NAMESPACE, {"metadata": {"annotations": annotations}, "spec": spec})
+
+    for name, changes in {
+        "emptied": {10: edit(holderIdentity=None, leaseDurationSeconds=None, renewTime=None)},
+        "backdated": {10: edit(leaseDurationSeconds=1, renewTime=MOMENT)},
+        "released-late": {10: edit({MARK: "other"}, holderIdentity="", leaseDurationSeconds=1, renewTime=from_now(60))},
+        "handed-over": {10: edit(holderIdentity="third", leaseDurationSeconds=1, renewTime=from_now(60))},
+        "shortened-and-deleted": {10: edit(leaseDurationSeconds=1), 11: force_delete},
+    }.items():
+        hold(name, marked=False)
+        equal(5400, starts_at(name, {0: None, **changes, 5399: None, 5400: None}), name)
+
+
+@check
+def deadline_must_leave_time_to_exit() -> None:
+    try:
+        lead(lock("hasty"), lambda stop, token: None, lease_duration=30, renew_deadline=29.9)
+        raise AssertionError("no exception")
+    except ValueError:
+        refused(404, read, "hasty")
+
+
+@check
 def renewal_restores_an_edited_duration() -> None:
     def work(stop: threading.Event, token: int) -> None:
         edited = api.patch_namespaced_lease("lengthened", NAMESPACE, {"spec": {"leaseDurationSeconds": 86400}})
