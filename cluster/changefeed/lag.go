@@ -20,7 +20,7 @@ var (
 func newDelivery() prometheus.Histogram {
 	return prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name:    "leasehold_watch_delivery_seconds",
-		Help:    "Time that a watch takes to write a change to the client's connection after picking the change up. Changes that are sent together count as one observation.",
+		Help:    "Time from when the node finds a change for a watch until it has written the change to the client's connection. Changes that are sent together count as one observation.",
 		Buckets: []float64{0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30},
 	})
 }
