@@ -213,6 +213,23 @@ func TestRepairOfALostDiskRejectsTheKubeconfigOfAnotherCluster(t *testing.T) {
 	assert.FileExists(t, s.path("data/rejoin"))
 }
 
+func TestCheckOfARepairAcceptsAMissingDirectoryWhoseDataIsLost(t *testing.T) {
+	skip.UnderRace(t)
+	t.Parallel()
+	running := &devRun{t: t, layout: dev.Layout{Dir: t.TempDir(), BasePort: devtest.Ports(t), Nodes: 1}}
+	running.start()
+	s := newStartable(t)
+	s.settle()
+	repair := []string{"repair", "--config", s.path("serve.yaml"), "--data-is-lost",
+		"--kubeconfig", running.layout.Path("kubeconfig"), "--join", running.layout.Peer(1)}
+
+	s.run(append(repair, "--check")...)
+	assert.NoDirExists(t, s.path("data"))
+
+	s.run(repair...)
+	assert.FileExists(t, s.path("data/rejoin"))
+}
+
 func TestRecoveryCommandsNameTheMistakeAndChangeNothing(t *testing.T) {
 	skip.UnderRace(t)
 	s := newStartable(t)

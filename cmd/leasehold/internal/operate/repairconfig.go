@@ -29,8 +29,16 @@ func (r *repairing) runWithConfig(cmd *cobra.Command) error {
 	}
 	r.dir, r.id, node.Join = node.Dir, node.ID, append(node.Join, r.join...)
 	r.configured = slices.AppendSeq(slices.Clone(node.Join), maps.Values(node.Initial))
-	if _, err := os.Stat(r.dir); errors.Is(err, os.ErrNotExist) && !r.dataLost {
+	_, err = os.Stat(r.dir)
+	missing := errors.Is(err, os.ErrNotExist)
+	if missing && !r.dataLost {
 		return fmt.Errorf("the data directory %s does not exist. Check that its volume is mounted. If the data is really lost, add --data-is-lost", r.dir)
+	}
+	if missing && r.check {
+		if r.standIn, err = os.MkdirTemp("", "leasehold-check-"); err != nil {
+			return err
+		}
+		defer os.RemoveAll(r.standIn)
 	}
 	defer giveBack(process.Borrow(r.dir), cmd)
 	if running, _ := cluster.InUse(r.dir); r.check && r.abandon {
