@@ -140,7 +140,8 @@ class LeaseLock:
         if not _code(failure):  # the election fails on a body that is not a Status, such as a gateway's error page
             failure.body = json.dumps({"code": 0})
         if _code(failure) not in (404, 409):
-            logger.warning("a request for the Lease %s/%s failed: %s", self.namespace, self.name, failure.reason)
+            reason = json.loads(failure.body).get("message") or failure.reason
+            logger.warning("a request for the Lease %s/%s failed: %s", self.namespace, self.name, reason)
         raise failure
 
     def spec(self, record, transitions):
