@@ -49,7 +49,7 @@ func newAuthMetrics() *authMetrics {
 	}
 	const hour = 3600
 	certExpiry := prometheus.NewHistogram(prometheus.HistogramOpts{
-		Name: "apiserver_client_certificate_expiration_seconds", Help: "Remaining lifetime of the client certificate that came with a request, in seconds.",
+		Name: "apiserver_client_certificate_expiration_seconds", Help: "Remaining lifetime of the client certificate that came with a request.",
 		Buckets: []float64{0, hour / 2, hour, 2 * hour, 6 * hour, 12 * hour, 24 * hour, 48 * hour, 96 * hour, 168 * hour, 720 * hour, 2160 * hour, 4320 * hour, 8640 * hour},
 	})
 	return &authMetrics{

@@ -51,7 +51,7 @@ func newLimits(c *Config) *limits {
 	l := &limits{
 		queueWait: min(c.QueueWait, c.Deadline/2), maxDelayedRejections: int64(c.MaxInFlight),
 		rejectionReport: share.NewReport(prometheus.CounterOpts{
-			Name: "leasehold_held_back_total", Help: "Requests and watches that were rejected or terminated because a user exceeded its fair share. The label shows which limit was reached.",
+			Name: "leasehold_held_back_total", Help: "Requests and watches that were rejected or terminated because their user exceeded its fair share of a limit.",
 		}, c.Logger),
 	}
 	pool := func(config share.Config) *share.Pool { return share.NewPool(config, l.rejectionReport) }

@@ -44,7 +44,7 @@ func newRequestMetrics() *requestMetrics {
 	m := &requestMetrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "apiserver_request_total",
-			Help: "Requests by verb, dry run value, group, version, resource, scope, component and HTTP response code.",
+			Help: "Number of API requests.",
 		}, append([]string{"code", "dry_run"}, requestLabels...)),
 		terminated: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "apiserver_request_terminations_total",
@@ -52,12 +52,12 @@ func newRequestMetrics() *requestMetrics {
 		}, append([]string{"code"}, requestLabels...)),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "apiserver_request_duration_seconds",
-			Help:    "Request latency, from arrival to the last byte of the response, in seconds; watches are excluded.",
+			Help:    "Request latency, from arrival to the last byte of the response; watches are excluded.",
 			Buckets: []float64{0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30},
 		}, append([]string{"code", "dry_run"}, requestLabels...)),
 		sli: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "apiserver_request_sli_duration_seconds",
-			Help: "Request latency for service level indicators, from arrival to the last byte of the response, in seconds; watches and dry runs are excluded.",
+			Help: "Request latency for service level indicators, from arrival to the last byte of the response; watches and dry runs are excluded.",
 			// These must be kube-apiserver's buckets, because its recording rules select buckets by their upper bounds.
 			Buckets: []float64{0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60},
 		}, requestLabels),

@@ -42,18 +42,18 @@ func TestFlagReferenceListsTheSettingsThatMustMatch(t *testing.T) {
 	skip.UnderRace(t)
 	rows := map[string][]string{}
 	for _, key := range settings.Keys() {
-		row := "Other values"
+		row := "Values (other)"
 		switch class := settings.Of(key); {
 		case !class.Shared():
 			continue
 		case class.Presence() && class.Access():
-			row = "Access: whether it is set"
+			row = "Set everywhere or nowhere (access control)"
 		case class.Presence():
-			row = "Other settings: whether they are set"
+			row = "Set everywhere or nowhere (other)"
 		case class.Input():
-			row = "Access: the contents of the files"
+			row = "File contents (access control)"
 		case class.Access():
-			row = "Access: the values"
+			row = "Values (access control)"
 		}
 		rows[row] = append(rows[row], "`"+key+"`")
 	}

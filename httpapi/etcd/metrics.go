@@ -23,7 +23,7 @@ func newMetrics(heldBack prometheus.Collector) *metrics {
 			Name: "leasehold_etcd_requests_total", Help: "Completed calls and streams on the etcd port, by gRPC method and code.",
 		}, []string{"method", "code"}),
 		durations: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "leasehold_etcd_request_duration_seconds", Help: "Latency of calls on the etcd port, in seconds; streams are excluded.",
+			Name: "leasehold_etcd_request_duration_seconds", Help: "Latency of calls on the etcd port; streams are excluded.",
 			Buckets: prometheus.ExponentialBuckets(0.0005, 2, 14),
 		}, []string{"method"}),
 		watches: prometheus.NewGauge(prometheus.GaugeOpts{Name: "leasehold_etcd_watches", Help: "Open watches on the etcd port."}),

@@ -75,9 +75,9 @@ func (k *Keeper) warn(now time.Time) {
 
 var (
 	daysLeft = prometheus.NewDesc("leasehold_certificate_days_left",
-		"Days until the earliest expiry among the certificates loaded from a file; negative once a certificate has expired.", []string{"certificate"}, nil)
+		"For each file, days until its earliest certificate expiry; negative once a certificate has expired.", []string{"certificate"}, nil)
 	warningDays = prometheus.NewDesc("leasehold_certificate_warning_days",
-		"Threshold for expiry warnings: 30 days or a quarter of the certificate's lifetime, whichever is less. The node logs warnings when leasehold_certificate_days_left is below it.", []string{"certificate"}, nil)
+		"Threshold for expiry warnings: 30 days or a quarter of the certificate's lifetime, whichever is less.", []string{"certificate"}, nil)
 	reloadFailures = prometheus.NewDesc("leasehold_certificate_reload_failures_total",
 		"Failed reloads of changed certificate files.", []string{"certificate"}, nil)
 	stale = prometheus.NewDesc("leasehold_certificate_stale",

@@ -25,7 +25,7 @@ func NewMetrics() *Metrics {
 	}
 	m := &Metrics{
 		elections: vector("elections_total", "Coordinated leader election actions, by decision: elected (holder set), preferred (preferredHolder set), cleared (preferredHolder removed), ended (Lease deleted) or trouble (no candidate can be elected). "+
-			"The outcome label is done, refused (write conflict) or failed. If the decision is trouble, the outcome is instead no_answer (no candidate responds) or strategies_disagree.", "decision", "outcome"),
+			"If decision=trouble, the outcome is no_answer (no candidate responds) or strategies_disagree. For other decisions, the outcome is 'done', 'refused' (write conflict) or 'failed'.", "decision", "outcome"),
 		pings: vector("pings_total", "Liveness pings of LeaseCandidates (writes of spec.pingTime), by outcome: sent, refused (write conflict) or failed. Each sent ping is later also counted as answered (the candidate responded) or silent (no response).", "outcome"),
 		removed: vector("candidates_removed_total", "Deletions of expired LeaseCandidates, by outcome: done, refused (the candidate was renewed first) or failed.",
 			"outcome"),

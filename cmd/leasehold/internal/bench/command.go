@@ -132,7 +132,7 @@ func addEtcdFlags(command *cobra.Command, etcd *Etcd) {
 	flags.StringVar(&etcd.CAFile, "etcd-cafile", "", "PEM file with the CA of the --etcd-endpoints certificates")
 	flags.StringVar(&etcd.CertFile, "etcd-certfile", "", "PEM client certificate for --etcd-endpoints")
 	flags.StringVar(&etcd.KeyFile, "etcd-keyfile", "", "PEM private key for --etcd-certfile")
-	flags.StringVar(&etcd.Prefix, "etcd-prefix", registryPrefix, "etcd key prefix to use if the server rejects the benchmark's own prefix, "+ownPrefix+". Leasehold rejects that prefix")
+	flags.StringVar(&etcd.Prefix, "etcd-prefix", registryPrefix, "key prefix to use on Leasehold's etcd port, or on any server that rejects keys below "+ownPrefix)
 }
 
 func echoServerCommand() *cobra.Command {

@@ -104,7 +104,7 @@ only as a step of "leasehold move".`,
 	flags.BoolVar(&o.candidates, "lease-candidates", false, "store LeaseCandidates in Leasehold too")
 	flags.BoolVar(&o.watchCache, "watch-cache", true, "enable kube-apiserver's watch cache for Leases; set to false before a rollback with \"leasehold move back\"")
 	flags.BoolVar(&o.undo, "undo", false, "remove Leasehold's flags from kube-apiserver, and restore any entry that --replace-override replaced. Only for \"patch config\"")
-	flags.BoolVar(&o.replace, "replace-override", false, "replace an --etcd-servers-overrides entry that stores Leases in a separate etcd; run \"leasehold move start\" first. Only for \"patch config\"")
+	flags.BoolVar(&o.replace, "replace-override", false, "if --etcd-servers-overrides already sends Leases to another etcd, point it at Leasehold; run \"leasehold move start\" first. Only for \"patch config\"")
 	return command
 }
 

@@ -29,7 +29,7 @@ func Command() *cobra.Command {
 	o := options{kube: &kubeflags.Flags{}}
 	command := &cobra.Command{
 		Use:   "leases [[NAMESPACE/]NAME]",
-		Short: "Show who holds each Lease, and the result of a job's last run",
+		Short: "Show who holds each Lease, and the result of its last job",
 		Long: `Show who holds each Lease and for how long, and which Leases are about to
 expire.
 

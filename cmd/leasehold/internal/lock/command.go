@@ -131,13 +131,13 @@ func Command() *cobra.Command {
 		"Lease duration (15s to 24h, in whole seconds): how long others wait to take over if the holder stops renewing")
 	flags.DurationVar(&o.wait, "wait", 0, "how long to wait for the Lease, such as 0 or 5m; exit with status 75 if a live client still holds the Lease after this time (default no limit)")
 	flags.DurationVar(&o.gracePeriod, "grace-period", defaultGracePeriod,
-		"how long to keep the Lease after the command exits, waiting for child processes before terminating them. After a stop signal, child processes get this long to shut down")
+		"how long child processes may keep running after the command exits; the Lease stays held meanwhile. They also get this long when lock receives a stop signal")
 	flags.BoolVar(&o.keepDetached, "keep-detached", false,
 		"let the command's detached (setsid) processes, such as gpg-agent or a shared ssh connection, keep running after the Lease is released. Applies only if the command exits on its own")
 	flags.StringVar(&o.signalMode, "signal-mode", signalGroup,
-		`where to forward signals: "group" (the command's process group) or "command" (only the command's own process). With "command", HUP, USR1 and USR2 are ignored while waiting for the Lease`)
+		`where to forward signals: "group" (the command's process group) or "command" (only the command's own process). In the mode "command", lock ignores HUP, USR1 and USR2 while it waits`)
 	flags.StringVar(&o.once, "once", "",
-		"key that identifies this run, such as today's date. The command is skipped if it already ran with this key (even if it failed). If this key sorts before the previous run's key, lock fails")
+		"key that identifies this run, such as today's date. The command is skipped if it already ran with this key (even if it failed). lock fails if the key sorts before the previous one")
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "print only warnings and errors")
 	flags.StringVarP(&o.namespace, "namespace", "n", "", "namespace of the Lease (default the kubeconfig context's namespace, or \"default\")")
 	command.InitDefaultHelpFlag()

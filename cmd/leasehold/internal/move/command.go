@@ -262,7 +262,7 @@ Ready.`,
 		return err
 	}
 	command.Flags().BoolVar(&step.request.Force, "force", false, "continue even if a Leasehold node does not respond or cannot read the main etcd")
-	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "also copy LeaseCandidates back to etcd; needed only if Leasehold has no record that they were migrated")
+	command.Flags().BoolVar(&step.request.Candidates, "lease-candidates", false, "also copy LeaseCandidates back to etcd; usually unnecessary, because Leasehold remembers whether they were migrated")
 	command.Flags().DurationVar(&settle, "settle", etcd.MoveSettle, "how long to wait after the rollback, so that clients' informers can relist Leases")
 	return command
 }

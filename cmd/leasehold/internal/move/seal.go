@@ -34,7 +34,7 @@ func sealCommand() *cobra.Command {
 	s := sealing{leasehold: new(admin.Client)}
 	command := &cobra.Command{
 		Use:   "seal FILE [--endpoints URL,...]",
-		Short: "Save etcd's old Leases to a file, and seal any that are readable",
+		Short: "Back up the Leases left in etcd, and make them unusable there",
 		Long: `Save the old Leases that a migration leaves in the Kubernetes cluster's main
 etcd to FILE, and seal any that are still readable. A migration does not need
 this command, because "leasehold move cut" seals them.

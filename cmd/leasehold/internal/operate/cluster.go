@@ -23,7 +23,7 @@ import (
 func ClusterCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "cluster",
-		Short: "List and change the members of a cluster; replace a node",
+		Short: "List and change the members of a cluster",
 		Long: `List and change the members of a cluster. These commands need a user with the
 role leasehold:operator, such as the one in the admin.kubeconfig that "leasehold
 init" writes.

@@ -15,7 +15,7 @@ import (
 
 var (
 	upMetric = prometheus.NewDesc("leasehold_proxy_backend_up",
-		"1 if the node reports that it is ready; the proxy then sends connections to it. Absent while health checks are paused (--idle-checks=false).", []string{"backend"}, nil)
+		"1 if the node reports that it is ready. Absent while health checks are paused (--idle-checks=false).", []string{"backend"}, nil)
 	successMetric = prometheus.NewDesc("leasehold_proxy_backend_last_success_timestamp_seconds",
 		"Unix time at which the node last reported ready; 0 if it never has. Absent while health checks are paused (--idle-checks=false).", []string{"backend"}, nil)
 	openMetric = prometheus.NewDesc("leasehold_proxy_connections",
@@ -29,7 +29,7 @@ var (
 	limitMetric = prometheus.NewDesc("leasehold_proxy_connections_limit",
 		"Maximum client connections: --max-connections, or fewer if the open file limit is too low.", nil, nil)
 	fullMetric = prometheus.NewDesc("leasehold_proxy_connections_over_limit_total",
-		"Client connections that arrived while the load balancer was at its limit.", nil, nil)
+		"Client connections that arrived while the proxy was at its limit.", nil, nil)
 	evictedMetric = prometheus.NewDesc("leasehold_proxy_connections_evicted_total",
 		"Client connections that were closed to make room for new ones.", nil, nil)
 )

@@ -31,10 +31,10 @@ func (ac *accessControl) inForce() map[string]string {
 }
 
 var (
-	reloadFailures = prometheus.NewDesc("leasehold_config_reload_failures_total", "Failed reloads of changed configuration files. The label is the file's flag, such as rbac-path.", []string{"flag"}, nil)
-	reloadStale    = prometheus.NewDesc("leasehold_config_stale", "1 if a configuration file was changed and is now invalid; the node still uses the file's previous contents. The label is the file's flag, such as rbac-path.", []string{"flag"}, nil)
-	reloadSuccess  = prometheus.NewDesc("leasehold_config_last_success_timestamp_seconds", "When a configuration file was last loaded, as a Unix timestamp. The label is the file's flag, such as rbac-path.", []string{"flag"}, nil)
-	issuerReady    = prometheus.NewDesc("leasehold_token_issuer_ready", "Whether the keys of a JWT (OIDC) issuer in --authentication-config have been loaded. Until then, the issuer's configuration has no effect.", []string{"issuer"}, nil)
+	reloadFailures = prometheus.NewDesc("leasehold_config_reload_failures_total", "Failed reloads of changed configuration files.", []string{"flag"}, nil)
+	reloadStale    = prometheus.NewDesc("leasehold_config_stale", "1 if a configuration file was changed and is now invalid; the node still uses the file's previous contents.", []string{"flag"}, nil)
+	reloadSuccess  = prometheus.NewDesc("leasehold_config_last_success_timestamp_seconds", "When a configuration file was last loaded, as a Unix timestamp.", []string{"flag"}, nil)
+	issuerReady    = prometheus.NewDesc("leasehold_token_issuer_ready", "Whether the keys of a JWT (OIDC) issuer in --authentication-config have been loaded. Without keys, the node rejects the issuer's tokens.", []string{"issuer"}, nil)
 	clientDaysLeft = prometheus.NewDesc("leasehold_client_certificate_days_left",
 		"Days until a user's most recently used client certificate expires; negative once expired. Only certificates close to expiry are reported, for at most 100 users.", []string{"user"}, nil)
 )

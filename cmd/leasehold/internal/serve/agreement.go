@@ -152,7 +152,7 @@ func (m *settingsMonitor) fileDifferences() map[string][]string {
 
 var (
 	configDiffers = prometheus.NewDesc("leasehold_config_differs", "Number of members whose copy of a configuration file differs from this node's. The label is the file's flag, such as rbac-path.", []string{"flag"}, nil)
-	clockDiffers  = prometheus.NewDesc("leasehold_clock_difference_seconds", "Largest clock difference between this node and another member. The true difference may be larger.", nil, nil)
+	clockDiffers  = prometheus.NewDesc("leasehold_clock_difference_seconds", "Lower bound on the largest clock difference between this node and another member.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.

@@ -177,7 +177,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.ID, "id", "", "ID of this node (required); must match its peer certificate. Without --join, the ID must also be listed in --initial-cluster")
 	flags.StringVar(&c.DataDir, "data-dir", "", "directory for the Raft log and snapshots (required)")
 	flags.StringVar(&c.PIDFile, "pid-file", "",
-		`file to write the process ID to; the node locks it while it runs, so "pkill -L -F FILE" never signals another process`)
+		`file to write the process ID to; the node locks it while it runs`)
 	flags.StringVar(&c.Listen, "listen", "127.0.0.1:7443", "host:port to listen on for API requests")
 	flags.StringVar(&c.AdvertiseURL, "advertise-url", "",
 		"URL at which clients reach this node (default https:// followed by the --listen address)")
@@ -186,7 +186,7 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.ClientCAFile, "client-ca-file", "",
 		"PEM file with the CAs that sign client certificates; the common name is the user, and the organizations are the groups")
 	flags.StringVar(&c.RevocationFile, "revocation-file", "",
-		`file that lists the certificates to reject on the API, etcd and peer ports; "leasehold pki revoke" writes this file`)
+		`file that lists the certificates to reject on the API, etcd and peer ports`)
 	flags.StringVar(&c.TLSMinVersion, "tls-min-version", "VersionTLS12",
 		"minimum TLS version on the API and etcd ports: VersionTLS12 or VersionTLS13; peers always use TLS 1.3")
 	flags.BoolVar(&c.PreferHTTP2, "prefer-http2", true,
@@ -215,18 +215,18 @@ func (c *Config) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.BootstrapMarker, "bootstrap-marker-file", "",
 		"file that records that the cluster has been created; keep it outside the data volume. A node with an empty data directory uses --join if this file exists, and --initial-cluster if it does not")
 	flags.StringVar(&c.podUID, "pod-uid", "",
-		"UID of this node's Pod in a StatefulSet; lets the node rejoin the cluster automatically after losing its volume, or after a recovery from quorum loss")
+		"UID of this node's Pod, set by the Helm chart; enables automatic rejoining after a lost volume or a recovery")
 	flags.StringVar(&c.podKubeconfig, "pod-kubeconfig", "", "administrator's kubeconfig with a context for each Pod of the StatefulSet; used with --pod-uid")
 	flags.String("pod-config", "", "YAML file with settings for this Pod only, in addition to the shared settings in --config")
 	flags.BoolVar(&c.SharedCA, "shared-ca", false,
 		"declare that --peer-ca-file and --client-ca-file are deliberately the same CA, such as kubeadm's etcd CA; "+
-			"anyone with a client certificate from that CA is an administrator")
+			"every client certificate from that CA then has full access")
 	flags.StringVar(&c.PeerCertFile, "peer-cert-file", "", "PEM file with the certificate that this node presents to its peers (required)")
 	flags.StringVar(&c.PeerKeyFile, "peer-key-file", "", "PEM file with the private key for --peer-cert-file (required)")
 	flags.StringVar(&c.PeerCAFile, "peer-ca-file", "", "PEM file with the CAs that sign peer certificates (required)")
 	flags.Int64Var(&c.QuotaBytes, "quota-bytes", 0,
 		"limit on the total size of stored objects; above it, requests that create or enlarge an object are rejected "+
-			"(default 2 GiB, less if memory is under 8.25 GiB or the data volume under 10 GiB)")
+			"(default 2 GiB; lower with under 8.25 GiB of memory or a data volume under 10 GiB)")
 	flags.DurationVar(&c.HistoryAge, "history-age", 5*time.Minute, "how long to keep past changes for watches")
 	flags.Int64Var(&c.HistoryBytes, "history-bytes", 32<<20, "maximum memory for past changes, in bytes")
 	flags.Int64Var(&c.SnapshotBytes, "snapshot-bytes", 64<<20, "bytes of Raft log to write between snapshots")
@@ -250,13 +250,13 @@ func (c *Config) register(flags *pflag.FlagSet) {
 		"list of NAMESPACE=AGE pairs; in each namespace, delete the Leases that expired more than AGE ago (default none)")
 	flags.BoolVar(&c.CollectExpiredDryRun, "collect-expired-dry-run", false, "only log the Leases that --collect-expired would delete")
 	flags.BoolVar(&c.CoordinatedLeaderElection, "coordinated-leader-election", true,
-		"elect Lease holders from LeaseCandidates, like kube-apiserver's CoordinatedLeaderElection feature gate; "+
-			"defaults to false while any member uses --etcd-listen")
+		"elect Lease holders from LeaseCandidates; "+
+			"unless set explicitly, it is off while any member uses --etcd-listen")
 	flags.BoolVar(&c.PublishIdentity, "publish-identity", true,
-		"create and renew a Lease in kube-system to show that this node is running, as kube-apiserver does; "+
-			"defaults to false while any member uses --etcd-listen")
+		"create and renew a Lease in kube-system to show that this node is running; "+
+			"unless set explicitly, it is off while any member uses --etcd-listen")
 	flags.StringVar(&c.Identity, "identity", "",
-		"string used to name the Lease that --publish-identity creates; must differ between nodes on one host "+
+		"name of this server, used to name the Lease of --publish-identity; must differ between nodes on one host "+
 			"(default the host name)")
 	c.RequestHeader.register(flags)
 	c.Authorization.register(flags)

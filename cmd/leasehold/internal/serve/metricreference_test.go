@@ -82,8 +82,8 @@ func metricReference(t *testing.T) string {
 	saved := backups.New(nil, nil, backups.Config{}, nil)
 
 	return "# Metrics\n\n<!-- Generated from the code by: " + writeMetricPage + " -->\n\n" +
-		"This page lists the Prometheus metrics of a node and of the load balancer. [Monitoring](../operations/monitoring.md#metrics) shows\n" +
-		"how to scrape them. Nodes and the load balancer also serve the standard `process_*` and `go_*` metrics. A metric with labels may be absent until its\n" +
+		"This page lists the Prometheus metrics of a node and of `leasehold proxy`. [Monitoring](../operations/monitoring.md#metrics) shows\n" +
+		"how to scrape them. Nodes and proxies also serve the standard `process_*` and `go_*` metrics. A metric with labels may be absent until its\n" +
 		"first event.\n\n" +
 		"Metrics ending in `_total` are counters and the rest are gauges, unless the description gives another type.\n" +
 		metricTable("The node and its log", "A gauge whose description starts with \"Whether\" is 1 for yes and 0 for no.", describeMetrics(t, node)) +
@@ -102,7 +102,7 @@ func metricReference(t *testing.T) string {
 // raftSection only links to the Raft library's metrics, because no alert or panel uses them.
 func raftSection() string {
 	return fmt.Sprintf("\n## The Raft library\n\n"+
-		"The alerts and the dashboard use none of the library's `raft_*` metrics, which are described in `/metrics` and\n"+
+		"The library's `raft_*` metrics are described in `/metrics` and\n"+
 		"[in the source](../../cmd/leasehold/internal/serve/nodemetrics/rafthelp.go). Each such metric disappears %.0f minutes after its last update.\n",
 		nodemetrics.RaftKept.Minutes())
 }

@@ -46,7 +46,7 @@ directory where you ran "leasehold init":
 
 func registerPlace(p *ca.Place, flags *pflag.FlagSet, days int) {
 	registerAuthorities(p, flags)
-	flags.IntVar(&p.Days, "days", days, "validity of new certificates, in days; if not set, a certificate renewed with --force keeps its previous validity period")
+	flags.IntVar(&p.Days, "days", days, "lifetime of new certificates, in days; by default, a renewal keeps the old lifetime")
 	flags.BoolVar(&p.Force, "force", false, "replace existing files, keeping their owners and modes")
 }
 

@@ -61,7 +61,7 @@ func configDeliverCommand(check bundle.Checker) *cobra.Command {
 	d := pkidir.Delivery{Validate: check}
 	command := &cobra.Command{
 		Use:   "deliver [BUNDLE]...",
-		Short: "Make the hosts and the members match the pki directory",
+		Short: "Install the hosts' configuration, and add or remove members",
 		Long: `Compare --dir with the hosts and the members of its cluster, and do what is
 missing. The command checks the change on every host, over scp and ssh, prints
 it, and then installs it on one host at a time. It starts the nodes that
@@ -97,10 +97,10 @@ permission.`,
 	flags.StringVar(&d.Place.Dir, "dir", "pki", dirUsage)
 	flags.BoolVar(&d.DryRun, "dry-run", false, "only check what would change on the hosts; exit with 0 if nothing would change, 3 if something would, and 4 if anyone would lose a permission")
 	flags.BoolVar(&d.Yes, "yes", false, "do not ask for confirmation if the change removes a permission")
-	flags.StringArrayVar(&d.Unrevoke, "unrevoke", nil, "user, node ID or certificate fingerprint that this command is allowed to remove from the hosts' revocation lists")
-	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host. Other steps get a multiple: 3x to check a host's new files, 6x to start new nodes, 12x to install the files")
+	flags.StringArrayVar(&d.Unrevoke, "unrevoke", nil, "confirm that this user, node ID or certificate fingerprint should no longer be revoked")
+	flags.DurationVar(&d.Timeout, "timeout", 10*time.Second, "timeout for connecting to a host. Later steps get multiples of it: 3x to check files, 6x to start nodes, 12x to install files")
 	flags.StringVar(&d.Only, "only", "", `set to "certificates" to install only the nodes' renewed certificates; if one host rejects its certificates, the others still get theirs`)
-	flags.BoolVar(&d.ClientsUpdated, "clients-updated", false, "confirm that all clients have their updated files; required to remove the last node listed in a client's old kubeconfig")
+	flags.BoolVar(&d.ClientsUpdated, "clients-updated", false, "confirm that all clients have their updated files; required to remove the last node that an old kubeconfig lists")
 	return command
 }
 

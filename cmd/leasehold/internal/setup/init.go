@@ -56,15 +56,15 @@ keys. Afterwards, replace the CAs with "leasehold pki rotate start --lost-keys".
 		RunE: runE(&i.Dir, func(cmd *cobra.Command, hosts []string) error { return i.Run(cmd.Context(), hosts) }),
 	}
 	flags := command.Flags()
-	settings.List(flags, &i.Balancers, "name", "NAME[:PORT] of a virtual IP or load balancer in front of the nodes (port 7493 if omitted). If you repeat this flag, kubeconfigs use the first name. Not needed if each client runs its own \"leasehold proxy\"")
-	flags.StringVar(&i.Kubeadm, "kubeadm", "", "prepare to migrate Leases from kubeadm's etcd; --kubeadm=DIR sets kubeadm's certificate directory")
+	settings.List(flags, &i.Balancers, "name", "NAME[:PORT] of a virtual IP or load balancer in front of the nodes (port 7493 if omitted). If you repeat this flag, kubeconfigs use the first name")
+	flags.StringVar(&i.Kubeadm, "kubeadm", "", "prepare to migrate Leases from kubeadm's etcd; use --kubeadm=DIR for a non-default certificate directory")
 	flags.Lookup("kubeadm").NoOptDefVal = pkidir.KubeadmPKI
 	flags.BoolVar(&i.NoPackage, "no-package", false, "configure the nodes to run in any directory; the hosts then do not need the .deb or .rpm package, systemd or root")
 	flags.BoolVar(&i.Join, "join", false, "add the hosts to the existing cluster in --dir")
 	flags.BoolVar(&i.Adopt, "adopt", false, "rebuild a lost pki directory from the hosts of a running cluster")
 	settings.List(flags, &i.Replace, "replace", "ID or host of one existing node to replace with the new HOST; implies --join")
-	settings.List(flags, &i.Remove, "remove", "ID or host of a node to remove; its certificates are revoked. This also undoes --join")
-	settings.List(flags, &i.Keep, "keep", "undo --remove for this node ID or host; works only until a delivery removes the node")
+	settings.List(flags, &i.Remove, "remove", "ID or host of a node to remove; its certificates are revoked. Also use it to cancel a --join")
+	settings.List(flags, &i.Keep, "keep", "undo --remove for this node ID or host; works only until \"config deliver\" removes the node")
 	registerAuthorities(&i.Place, flags)
 	flags.IntVar(&i.Place.Days, "days", ca.CertificateDays, "validity of the node and admin certificates, in days")
 	return command

@@ -80,7 +80,7 @@ commands use to fail over.`,
 	}
 	registerPerson(&k.Who, command.Flags())
 	settings.List(command.Flags(), &k.Servers, "server", "https URL of the load balancer or a node; repeat the flag to add more URLs. The current context uses the first URL (default the URLs in the kubeconfig being renewed, otherwise the URLs that \"leasehold init\" recorded)")
-	settings.List(command.Flags(), &k.Locks, "lock", "NAME or NAMESPACE/NAME of a Lease that the client may hold (default none). When you renew the certificate with --force, it keeps its Lease permissions unless you specify --lock or --group")
+	settings.List(command.Flags(), &k.Locks, "lock", "NAME or NAMESPACE/NAME of a Lease that the client may hold (default none). A renewal keeps the Lease permissions, unless you pass --lock or --group")
 	command.Flags().StringVarP(&k.Namespace, "namespace", "n", "", "namespace of the kubeconfig's contexts and of the Leases in --lock (default the namespace of the kubeconfig being renewed, or else \"default\")")
 	command.Flags().BoolVar(&k.LocalProxy, "local-proxy", false, "connect through a \"leasehold proxy\" on the client's machine; if the cluster uses the .deb or .rpm package, also write the proxy's configuration to NAME-proxy.tar")
 	command.Flags().StringVar(&file, "out", "", "file to write (default NAME.kubeconfig)")

@@ -73,7 +73,7 @@ renew one client, use "leasehold kubeconfig --force".`,
 	command.Flags().StringVar(&i.Kubeadm, "kubeadm", "", "kubeadm's certificate directory (default the directory that \"leasehold init\" used)")
 	command.Flags().BoolVar(&clients, "clients", false, "renew the client certificates that are due, instead of node certificates")
 	command.Flags().BoolVar(&dryRun, "dry-run", false, "list the certificates that are due for renewal, without renewing them; requires --clients")
-	command.Flags().BoolVar(&ifDue, "if-due", false, "renew the node and admin certificates only if they are due, and write the install script renew.sh to --dir. Intended for a daily job")
+	command.Flags().BoolVar(&ifDue, "if-due", false, "renew the node and admin certificates only if they are due, and write the install script renew.sh to --dir")
 	command.MarkFlagsMutuallyExclusive("clients", "if-due")
 	return command
 }

@@ -40,7 +40,7 @@ certificates of a node, use "leasehold init --remove" or "leasehold init
 	flags := command.Flags()
 	flags.StringArrayVar(&r.Users, "user", nil, "name of a user whose certificates to revoke")
 	flags.BoolVar(&r.KeepNewest, "keep-newest", false, "keep the newest certificate of each --user valid, and revoke only the older ones")
-	flags.BoolVar(&r.Force, "force", false, "succeed even if a --user still has a static token, or if --dir has no record of the user's certificates (for example, another tool issued them)")
+	flags.BoolVar(&r.Force, "force", false, "skip two checks: that --dir records certificates for the user, and that the user has no static token")
 	registerAuthorities(&r.Place, flags)
 	return command
 }

@@ -47,7 +47,7 @@ kubeconfig before "switch". If all of --dir is lost, first rebuild it with
 		RunE:      runE(&r.Dir, func(cmd *cobra.Command, args []string) error { return r.Run(cmd.Context(), args[0]) }),
 	}
 	registerAuthorities(&r.Place, command.Flags())
-	command.Flags().BoolVar(&r.Unchecked, "force", false, "continue even if a node is down, a node lacks the previous phase's files, a retired node is still a member, or a client still uses the old CA")
+	command.Flags().BoolVar(&r.Unchecked, "force", false, "skip safety checks, including these: all nodes are up and have finished the previous phase; removed nodes have left; clients use the new CA")
 	command.Flags().BoolVar(&r.LostKeys, "lost-keys", false, "start the rotation although the keys of the current CAs are lost; every client needs a new kubeconfig")
 	return command
 }

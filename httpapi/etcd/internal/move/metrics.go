@@ -9,9 +9,9 @@ import (
 var (
 	phaseMetric = prometheus.NewDesc("leasehold_move_phase", "Migration phase of this node; the current phase has the value 1. The phases are Own (Leasehold stores the Leases), Relay (Leasehold forwards kube-apiserver's requests to the main etcd), Leaving (rolling back) or Away (rolled back).", []string{"phase"}, nil)
 	alarmMetric = prometheus.NewDesc("leasehold_move_alarm",
-		"1 on the leader while a migration alarm is active, by cause: direct-write (a kube-apiserver bypasses Leasehold and writes Leases to etcd), gate (the migration's marker key in etcd is missing or has an unexpected value) or skipped-value (a value in etcd could not be copied).", []string{"cause"}, nil)
+		"1 on the leader while a migration alarm is active. If cause=direct-write, a kube-apiserver bypasses Leasehold and writes Leases to etcd. If cause=gate, the migration's marker key in etcd is missing or has an unexpected value. If cause=skipped-value, a value in etcd could not be copied.", []string{"cause"}, nil)
 	renewalMetric = prometheus.NewDesc("leasehold_kube_apiserver_lease_age_seconds",
-		"Time since a kube-apiserver last renewed its identity Lease, in seconds. Only the Leasehold leader reports this metric.", []string{"host", "lease"}, nil)
+		"Time since a kube-apiserver last renewed its identity Lease. Only the Leasehold leader reports this metric.", []string{"host", "lease"}, nil)
 )
 
 // Describe implements prometheus.Collector.

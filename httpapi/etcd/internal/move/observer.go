@@ -94,7 +94,7 @@ type phaseNotes struct {
 func newObserver(logger hclog.Logger, quiet time.Duration) *observer {
 	return &observer{logger: logger, quiet: quiet, direct: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "leasehold_move_direct_writes_total",
-		Help: "Lease writes sent to the main etcd after the cutover, because a kube-apiserver lacks --etcd-servers-overrides. Only the Leasehold leader counts them.",
+		Help: "Lease writes that a kube-apiserver sent to Kubernetes' etcd after the cutover, because it lacks --etcd-servers-overrides. Only the Leasehold leader counts them.",
 	})}
 }
 

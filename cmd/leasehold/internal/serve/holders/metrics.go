@@ -31,10 +31,10 @@ const (
 
 var (
 	takeoversDesc = prometheus.NewDesc("leasehold_lease_recent_takeovers",
-		"Takeovers of a Lease in the last 30 minutes, capped at 50. A takeover is a holder change without a release, or a failed run of 'leasehold lock' or leaselock.Lead. Up to 20 Leases with at least 3 takeovers are reported. If more qualify, the minimum rises to 5. Servers' identity Leases are not reported.",
+		"Takeovers of a Lease in the last 30 minutes, capped at 50. A takeover is counted when the holder changes without releasing the Lease, or a run of 'leasehold lock' or leaselock.Lead fails. The metric reports up to 20 Leases that have at least 3 takeovers. If there are more such Leases, the minimum rises to 5 takeovers. Servers' identity Leases are not reported.",
 		[]string{"lease"}, nil)
 	expiredDesc = prometheus.NewDesc("leasehold_recently_expired_leases",
-		"Leases that expired in the last 10 minutes. Counts only those that are still expired or were taken over by another holder.", nil, nil)
+		"Leases that expired in the last 10 minutes, and either are still expired or have a new holder.", nil, nil)
 	activeDesc = prometheus.NewDesc("leasehold_active_leases", "Leases that are currently held, plus those that expired recently (see leasehold_recently_expired_leases).", nil, nil)
 )
 
@@ -71,7 +71,7 @@ func newMetrics(node Node, monitored *monitored) *Metrics {
 	m := &Metrics{node: node, started: time.Now(), monitored: monitored, takeovers: make(map[fsm.Key]takeovers)}
 	m.changes = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "leasehold_lease_holder_changes_total",
-		Help: "Changes of a Lease's holder, by reason: acquired (had no holder), released, expired, replaced (taken before expiry), deleted, resumed (renewed after expiry) or unknown. Every node counts all changes in the cluster.",
+		Help: "Changes of a Lease's holder, by reason: acquired (had no holder), released, expired, replaced (taken before expiry), deleted, resumed (renewed after expiry) or unknown. Every node counts the whole cluster's changes, so do not sum over nodes.",
 	}, []string{"reason"})
 	for _, r := range []reason{acquired, released, expired, replaced, deleted, resumed, unknown} {
 		m.changes.WithLabelValues(string(r))

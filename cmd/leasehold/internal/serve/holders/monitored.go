@@ -31,15 +31,15 @@ const (
 const lostFile = ".lost-labels"
 
 var (
-	hasHolderDesc = monitoredLeaseDesc("leasehold_lease_has_holder", "Whether a Lease labeled leasehold/monitor has a holder and has not expired. Also 0 after the holder is evicted, or while a future timestamp makes the Lease's expiry unknown.")
+	hasHolderDesc = monitoredLeaseDesc("leasehold_lease_has_holder", "Whether a Lease labeled leasehold/monitor has a holder and has not expired. It is 0 if holderIdentity is the placeholder 'evicted', or if the Lease's expiry is unknown because its timestamp is in the future.")
 	renewalDesc   = monitoredLeaseDesc("leasehold_lease_last_renewal_timestamp_seconds", "When a Lease labeled leasehold/monitor was last acquired, renewed or released.")
 	lastRunDesc   = monitoredLeaseDesc("leasehold_lease_last_run_timestamp_seconds",
 		"When the last job that held a monitored Lease finished, for example a 'leasehold lock' command. The result label is succeeded, failed, stopped (on request), expired (stopped renewing) or unknown (no result recorded).", "result")
 	lostDesc = monitoredLeaseDesc("leasehold_lease_label_lost",
-		"1 for 7 days after a monitored Lease is deleted or a client overwrites its leasehold/monitor label. Labeling the Lease again clears this metric.")
+		"Set to 1 when a monitored Lease is deleted, or a client drops its leasehold/monitor label while changing its spec. Cleared after 7 days, or when you label the Lease again.")
 	monitoredDesc = prometheus.NewDesc("leasehold_monitored_leases", "Leases that are monitored because of the label leasehold/monitor.", nil, nil)
 	omittedDesc   = prometheus.NewDesc("leasehold_monitored_leases_omitted",
-		"Monitored Leases that have no per-Lease metrics, which are limited to 1,000 Leases across all namespaces. Within a namespace, healthy Leases are left out first.", nil, nil)
+		"Only 1,000 monitored Leases get their own metrics. This counts the rest. Within a namespace, healthy Leases are left out first.", nil, nil)
 )
 
 func monitoredLeaseDesc(name, help string, labels ...string) *prometheus.Desc {

@@ -186,7 +186,7 @@ var (
 	limitMetric = prometheus.NewDesc("leasehold_connections_limit",
 		"Maximum connections to the API port, derived from the node's memory and open file limit. The node accepts fewer if its heap is full.", nil, nil)
 	refusedMetric = prometheus.NewDesc("leasehold_connections_over_limit_total",
-		"Requests whose connection was closed after the response, because the node was at its connection limit.", nil, nil)
+		"Connections that the node closed after serving a request, because it was at its limit.", nil, nil)
 	replacedMetric = prometheus.NewDesc("leasehold_connections_evicted_total",
 		"Connections to the API port that were closed to make room for new ones.", nil, nil)
 )

@@ -26,7 +26,7 @@ func NewMeters() *Meters {
 			Buckets: []float64{0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5},
 		}),
 		batch:   prometheus.NewHistogram(prometheus.HistogramOpts{Name: "leasehold_log_store_entries", Help: "Entries written to the log with one sync.", Buckets: powers}),
-		entries: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "leasehold_entry_commands", Help: "Commands that the leader batched into one log entry.", Buckets: powers}),
+		entries: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "leasehold_entry_commands", Help: "Number of writes per Raft log entry.", Buckets: powers}),
 		again:   prometheus.NewCounter(prometheus.CounterOpts{Name: "leasehold_session_retries_total", Help: "Writes that this node resent to the leader because no response arrived."}),
 		failed:  prometheus.NewCounter(prometheus.CounterOpts{Name: "leasehold_snapshot_failures_total", Help: "Snapshots, local or received from the leader, that could not be written to disk."}),
 	}

@@ -111,7 +111,7 @@ func Quota(node interface{ State() *fsm.State }, quotaBytes int64) []prometheus.
 			Name: "leasehold_stored_bytes", Help: "Size of all stored objects, as counted against the storage quota (leasehold_quota_bytes).",
 		}, func() float64 { return float64(node.State().Bytes()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "leasehold_quota_bytes", Help: "Storage quota. When leasehold_stored_bytes exceeds it, this node rejects requests that create or enlarge an object. Namespaces that store little data can still use a small reserve.",
+			Name: "leasehold_quota_bytes", Help: "Storage quota. When leasehold_stored_bytes exceeds it, this node rejects requests that create or enlarge an object. Namespaces with little data can still write, so the total may exceed the quota slightly.",
 		}, func() float64 { return float64(quotaBytes) }),
 	}
 }

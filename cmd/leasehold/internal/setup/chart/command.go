@@ -27,7 +27,7 @@ import (
 func Command(node NodeCheck, snapshot *cobra.Command) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "chart",
-		Short: "Run a Job of the Helm chart",
+		Short: "Run the Helm chart's Jobs (internal)",
 		Long: `The Helm chart runs these commands in its Jobs. You do not need to run them
 yourself.`,
 		Example: backupExample,

@@ -73,7 +73,7 @@ used.`,
 	flags.StringVarP(&f.namespace, "namespace", "n", "", "existing namespace for the Secrets")
 	flags.StringVar(&f.prefix, "prefix", "leasehold", "prefix of the Secret names")
 	settings.List(flags, &f.ids, "id", `ID of each node, as in "leasehold serve --id"`)
-	settings.List(flags, &f.names, "name", "DNS name or IP address that clients use to reach the nodes; localhost is added if the CA's name constraints permit it")
+	settings.List(flags, &f.names, "name", "DNS name or IP address that clients use to reach the nodes; localhost is added if the CA permits it")
 	flags.StringVar(&f.service, "service", "", "Service whose ClusterIP is added to the serving certificate, if the CA's name constraints permit it")
 	flags.StringArrayVar(&f.users, "user", nil, "user to create a client certificate for, as USER or USER=GROUP,GROUP")
 	flags.IntVar(&f.days, "days", ca.CertificateDays, "validity of new certificates, in days; a certificate expires no later than its CA")

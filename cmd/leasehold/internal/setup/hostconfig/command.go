@@ -66,8 +66,8 @@ Without --force, the command changes nothing if:
 	flags.StringVarP(&format, "output", "o", "", "output format for --dry-run: \"json\" prints one line of JSON")
 	flags.BoolVar(&i.force, "force", false, "install the bundle even if the safety checks fail; locally edited files are backed up")
 	flags.StringVar(&i.only, "only", "", `install only one part of the bundle: "revocations" (newly revoked certificates) or "certificates" (the node's renewed certificates). Works even if the host has local edits`)
-	flags.StringArrayVar(&i.unrevoke, "unrevoke", nil, "user, node ID or certificate fingerprint that the bundle is allowed to remove from the revocation list")
-	flags.StringVar(&i.removed, "removed", "", "ID of a node that is about to be removed; the safety checks treat it as already removed. Meant for use with --dry-run or --only")
+	flags.StringArrayVar(&i.unrevoke, "unrevoke", nil, "confirm that this user, node ID or certificate fingerprint should no longer be revoked")
+	flags.StringVar(&i.removed, "removed", "", "ID of a node that is about to be removed; the safety checks treat it as already removed. Use it with --dry-run or --only")
 	flags.StringVar(&i.root, "root", "", rootUsage)
 	return command
 }
