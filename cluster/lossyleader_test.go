@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -31,17 +32,23 @@ func (c lossyConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
+// leadership is one term of one leader.
+type leadership struct {
+	node int
+	term uint64
+}
+
 func TestALeaderIsReplacedOnlyIfAMajorityReachesItWorseThanEachOther(t *testing.T) {
 	skip.UnderRace(t)
 	for name, scene := range map[string]struct {
-		size    int
-		lossy   func(from, to, leader, follower string) bool
-		changes int
+		size     int
+		lossy    func(from, to, leader, follower string) bool
+		replaced bool
 	}{
-		"the leader of three is lossy": {3, func(from, to, leader, _ string) bool { return from == leader || to == leader }, 1},
-		"the leader of five is lossy":  {5, func(from, to, leader, _ string) bool { return from == leader || to == leader }, 1},
-		"a follower is lossy":          {3, func(from, to, _, follower string) bool { return from == follower || to == follower }, 0},
-		"one link is lossy":            {3, func(from, to, leader, follower string) bool { return from == follower && to == leader }, 0},
+		"the leader of three is lossy": {3, func(from, to, leader, _ string) bool { return from == leader || to == leader }, true},
+		"the leader of five is lossy":  {5, func(from, to, leader, _ string) bool { return from == leader || to == leader }, true},
+		"a follower is lossy":          {3, func(from, to, _, follower string) bool { return from == follower || to == follower }, false},
+		"one link is lossy":            {3, func(from, to, leader, follower string) bool { return from == follower && to == leader }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -64,16 +71,24 @@ func TestALeaderIsReplacedOnlyIfAMajorityReachesItWorseThanEachOther(t *testing.
 					}
 				}})
 				c.WaitReady()
-				term := c.Node(c.Leader()).Summary().Term
-				roles.Store(&[2]string{fmt.Sprint("node-", c.Leader()), fmt.Sprint("node-", c.Follower())})
-				led := map[uint64]bool{term: true} // terms with a leader; an election may take more than one round
+				first := leadership{c.Leader(), c.Node(c.Leader()).Summary().Term}
+				roles.Store(&[2]string{fmt.Sprint("node-", first.node), fmt.Sprint("node-", c.Follower())})
+				seen := []leadership{first}
 				for range 600 {
 					time.Sleep(100 * time.Millisecond)
-					if status := c.Node(c.Leader()).Summary(); status.Role == "leader" {
-						led[status.Term] = true
+					leader := c.Leader()
+					if status := c.Node(leader).Summary(); status.Role == "leader" {
+						seen = append(seen, leadership{leader, status.Term})
 					}
 				}
-				assert.Len(t, led, 1+scene.changes)
+				seen = slices.Compact(seen)
+				if scene.replaced {
+					// A candidate loses if an entry reaches the other follower during its campaign. The lossy leader may then win another term.
+					successor := slices.IndexFunc(seen, func(l leadership) bool { return l.node != first.node })
+					assert.Equal(t, len(seen)-1, successor, "another node takes over, and keeps its term: %+v", seen)
+				} else {
+					assert.Equal(t, []leadership{first}, seen)
+				}
 				roles.Store(nil)
 				time.Sleep(time.Second)
 				c.Close()
