@@ -4,6 +4,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -101,6 +102,8 @@ func (s *site) checkAllowed(user string, allowed bool, hosts ...string) {
 // lend creates USER.lost, a kubeconfig that all nodes accept and that no command rewrites.
 func (s *site) lend(user string) (kubeconfig string) {
 	s.run("leasehold kubeconfig --user $1 --group system:masters; mv $1.kubeconfig $1.lost; kubectl --kubeconfig $1.lost get --raw /apis >/dev/null", user)
+	// A revocation's time is rounded down to the second. A request in that second would look like the use of a newer certificate.
+	time.Sleep(2 * time.Second)
 	return user + ".lost"
 }
 

@@ -74,6 +74,7 @@ func (s *site) losePKI() {
 	}
 	s.copyKubeconfigs()
 	refusal, _ := s.try("leasehold pki rotate switch") // it names the idle users, and can be repeated
+	assert.NotContains(s.t, refusal, "ivan", "a revoked user needs no new kubeconfig")
 	for _, idle := range regexp.MustCompile(`last used at .*\n +(leasehold kubeconfig --user (\S+).*)`).FindAllStringSubmatch(refusal, -1) {
 		command := strings.Replace(idle[1], "NAMESPACE", "default", 1)
 		s.run(command+"; kubectl --kubeconfig $1.kubeconfig --context node-1 get --raw /apis >/dev/null", idle[2])
