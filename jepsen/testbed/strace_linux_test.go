@@ -25,8 +25,8 @@ func TestSlowDiskHoldsWritesBackAndLetsThemGo(t *testing.T) {
 	require.NoError(t, b.Kill("n1"))
 	require.NoError(t, b.Disk("n1", nemesis.Disk{SyncDelay: 20 * time.Millisecond}))
 	require.NoError(t, b.Start(t.Context(), "n1", nemesis.StartOptions{}))
+	b.ready("n1") // tracerOf finds a process by its command line, which is empty during an exec
 	assert.NotZero(t, tracerOf(t, b), "what was set while it was down holds")
-	b.ready("n1")
 	b.create("n1", "slow")
 
 	require.NoError(t, b.Disk("n1", nemesis.Disk{SyncDelay: time.Hour}))
